@@ -35,7 +35,7 @@ MESSAGE
 # The first replica's admin socket is mounted at /first, and whoever can write to it can create a join token.
 join_cluster() {
   until quorate --socket /first/admin.sock cluster events 2> /dev/null | grep -q replica.started; do sleep 1; done
-  invitation=$(quorate --socket /first/admin.sock cluster join-token create --json | sed 's/.*"invitation":"\([^"]*\)".*/\1/')
+  invitation=$(quorate --socket /first/admin.sock host add --json | sed 's/.*"invitation":"\([^"]*\)".*/\1/')
   quorated join --no-restart --name "$1" --invite "$invitation"
 }
 

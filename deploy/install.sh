@@ -2,7 +2,7 @@
 # Installs the Quorate release in this directory. Requires root and systemd. Arguments are passed to "quorated join".
 #
 #   sh install.sh                       install only; then run "quorated init" to create a cluster
-#                                       on a replica or a node, replace the release; then run "quorate host upgrade"
+#                                       on a replica or a node, replace the release; then run "quorate cluster upgrade"
 #   sh install.sh --invite qri_…        install and join a cluster as a replica
 #   sh install.sh --node --invite qri_… install and join as a node, without etcd; the arguments go to "quorated agent"
 #
@@ -109,7 +109,7 @@ systemctl try-restart quorate-host 2> /dev/null || true
 if [ -n "$is_upgrade" ]; then
   # The replica is not restarted here, because doing that on several hosts at the same time would cause quorum loss.
   systemctl try-restart quorate-agent
-  echo "Quorate $version is installed. Run \"quorate host upgrade\" when every host has this version."
+  echo "Quorate $version is installed. Run \"quorate cluster upgrade\" when every host has this version."
   exit 0
 fi
 

@@ -37,7 +37,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "No recent verified cluster backup exists"
-          description: 'Run "quorate backup status" to see whether creating or verifying backups has failed.'
+          description: 'Run "quorate cluster backup status" to see whether creating or verifying backups has failed.'
       - alert: QuorateDatabaseFilling
         expr: min(quorate_database_full_in_seconds) < 7 * 86400
         for: 1h
@@ -185,21 +185,21 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "VM high availability has been suspended for an hour"
-          description: 'Run "quorate ha status" to see the reason. When the work is finished, run "quorate ha resume".'
+          description: 'Run "quorate cluster ha" to see the reason. When the work is finished, run "quorate cluster ha --resume".'
       - alert: QuorateHaNodeNotRearmed
         expr: max(quorate_health_check_status{code="HA_NODE_NOT_REARMED"}) == 1
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: "The VMs of a node cannot fail over, because the node has not re-armed"
-          description: 'Reconnect the node, or power it off and run "quorate ha confirm-off NODE".'
+          description: 'Reconnect the node, or power it off and run "quorate host confirm-off NODE".'
       - alert: QuorateVmUnmanaged
         expr: max(quorate_health_check_status{code="VM_UNMANAGED"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "A node has VMs that the cluster has not adopted"
-          description: 'Run "quorate vm unmanaged list", and adopt or discard each VM.'
+          description: 'Run "quorate vm list --unmanaged", and adopt or discard each VM.'
       - alert: QuorateNetworkDegraded
         expr: max by (code) (quorate_health_check_status{code=~"NETWORK_PEER_UNREACHABLE|NETWORK_OUTBOUND_BLOCKED|NETWORK_SERVICE_FAILED"}) == 1
         for: 5m
@@ -220,14 +220,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A storage pool is nearly full"
-          description: 'Run "quorate pool list" to see the free space. Enlarge the file system, or delete or migrate VMs.'
+          description: 'Run "quorate storage list" to see the free space. Enlarge the file system, or delete or migrate VMs.'
       - alert: QuorateLoadBalancerUnhealthy
         expr: max(quorate_health_check_status{code="LOAD_BALANCER_UNHEALTHY"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "A load balancer has no healthy backend, or a node does not serve it"
-          description: 'Run "quorate load-balancer list" to find the load balancer, and check its backends.'
+          description: 'Run "quorate network load-balancer list" to find the load balancer, and check its backends.'
       - alert: QuoratePoolUnusable
         expr: max(quorate_health_check_status{code="POOL_UNUSABLE"}) == 1
         for: 1m
@@ -241,7 +241,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The latest backup of a VM has failed"
-          description: 'Run "quorate status" to see the VMs and the errors. Fix the cause, and run "quorate vm backup create NAME".'
+          description: 'Run "quorate status" to see the VMs and the errors. Fix the cause, and run "quorate backup create NAME".'
       - alert: QuorateJobsFailing
         expr: max(quorate_health_check_status{code="JOBS_FAILING"}) == 1
         for: 5m
@@ -276,28 +276,28 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The cluster is on hold after a restore or a recovery"
-          description: 'Nothing fails over during the hold. Run "quorate restore changes" to see what it is waiting for.'
+          description: 'Nothing fails over during the hold. Run "quorate cluster restore status --changes" to see what it is waiting for.'
       - alert: QuorateBackupLockAtRisk
         expr: max(quorate_health_check_status{code="BACKUP_LOCK_FAILING"}) == 1
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: "Backups are not fully protected by S3 Object Lock"
-          description: 'Run "quorate backup status" to see whether the locks are missing, weakened or not being extended.'
+          description: 'Run "quorate cluster backup status" to see whether the locks are missing, weakened or not being extended.'
       - alert: QuorateSiteBackupIncomplete
         expr: max(quorate_health_check_status{code="SITE_BACKUP_INCOMPLETE"}) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Files or images have no backup in the object store"
-          description: 'Run "quorate site upload" to retry the upload and see its errors.'
+          description: 'Run "quorate cluster site upload" to retry the upload and see its errors.'
       - alert: QuorateVmBackupRepositoryCorrupt
         expr: max(quorate_health_check_status{code="VM_BACKUP_REPOSITORY_CORRUPT"}) == 1
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "A repository of VM backups failed its check"
-          description: 'Run "quorate vm backup list" to find the corrupt backups. Check the storage, and back up the VMs again.'
+          description: 'Run "quorate backup list" to find the corrupt backups. Check the storage, and back up the VMs again.'
       - alert: QuorateVmBackupCheckOverdue
         expr: max(quorate_health_check_status{code="VM_BACKUP_MAINTENANCE_FAILING"}) == 1
         for: 30m

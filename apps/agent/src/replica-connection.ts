@@ -121,5 +121,5 @@ export const removedReplicaError = (url: string): AppError =>
 export const outdatedReplicaError = (url: string, replicaGeneration: number, acceptedGeneration: number): AppError =>
   new AppError('GENERATION_FENCED', {
     message: `the replica at ${url} is at generation ${replicaGeneration}, but this node has already connected to generation ${acceptedGeneration}`,
-    hint: 'If the newer generation is permanently gone, rejoin this node to the cluster. Run "quorate node token create" to get the command.',
+    hint: 'If the newer generation is permanently gone, rejoin this node to the cluster. Run "quorate host add --vms-only" to get the command.',
   });

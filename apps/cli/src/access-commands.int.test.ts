@@ -45,7 +45,7 @@ describe('quorate user', () => {
 
   it('requires the username as confirmation to delete a user or reset a password', async () => {
     const { id } = (await createUser('tony')).user;
-    expect((await quorate('user unlock tony')).out).toBe('tony is active\n');
+    expect((await quorate('user set --unlock tony')).out).toBe('tony is active\n');
     const resets = await recordChanges(async () => {
       for (const verb of ['delete', 'reset-password']) {
         expect((await quorate(`user ${verb} tony`)).err).toContain('CONFIRMATION_REQUIRED');
@@ -68,8 +68,8 @@ describe('a secret that is shown once', () => {
   const CREATE_TOKEN = 'token create CI --role viewer';
   const COMMANDS = [
     { line: CREATE_TOKEN, advice: 'was revoked' },
-    { line: 'cluster join-token create', advice: 'was revoked' },
-    { line: 'node token create', advice: 'was revoked' },
+    { line: 'host add', advice: 'was revoked' },
+    { line: 'host add --vms-only', advice: 'was revoked' },
     { line: 'user create barbara --role viewer', advice: 'quorate user reset-password barbara' },
     { line: 'user reset-password leslie --yes', advice: 'quorate user reset-password leslie' },
     { line: 'alert channel set pager --kind webhook --url https://hooks.example.net', advice: 'The channel was saved' },
@@ -167,9 +167,9 @@ describe('quorate account and session', () => {
 
   it('list sessions, and revoke one', async () => {
     await startSession('niklaus', (await createUser('niklaus')).password);
-    const [, id] = /^(\S+) +niklaus +127\.0\.0\.1/m.exec((await quorate('session list')).out) ?? [];
-    expect((await quorate(`session revoke ${id} --yes`)).out).toBe(`revoked session ${id}\n`);
-    expect((await quorate('session list')).out).not.toContain('niklaus');
+    const [, id] = /^(\S+) +niklaus +127\.0\.0\.1/m.exec((await quorate('user session list')).out) ?? [];
+    expect((await quorate(`user session revoke ${id} --yes`)).out).toBe(`revoked session ${id}\n`);
+    expect((await quorate('user session list')).out).not.toContain('niklaus');
   });
 
   it('change the password in a temporary session that is revoked afterward', async () => {
@@ -179,7 +179,7 @@ describe('quorate account and session', () => {
       status: 0,
       out: 'changed the password of donald and revoked 1 other session\n',
     });
-    expect((await quorate('session list')).out).not.toContain('donald');
+    expect((await quorate('user session list')).out).not.toContain('donald');
     expect((await changePassword('donald', `${password}\nan even better one\n`)).err).toContain('SIGN_IN_REFUSED');
     expect((await changePassword('donald', 'a much better one')).err).toContain('the new password is missing');
   });

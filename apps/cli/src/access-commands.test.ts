@@ -71,9 +71,9 @@ describe('a secret that is shown once', () => {
   });
 });
 
-describe('quorate session', () => {
+describe('quorate user session', () => {
   it('marks the current session', async () => {
-    expect((await quorate(['session', 'list'])).out).toMatch(/s-ada .current. +ada +127\.0\.0\.1/);
+    expect((await quorate(['user', 'session', 'list'])).out).toMatch(/s-ada .current. +ada +127\.0\.0\.1/);
   });
 });
 
@@ -131,7 +131,7 @@ describe('quorate account', () => {
   });
 });
 
-describe('quorate certificate, settings and metrics', () => {
+describe('quorate cluster certificate, settings and metrics', () => {
   it('lists certificates ordered by remaining validity', async () => {
     const certificate = {
       subject: 'n1',
@@ -154,16 +154,18 @@ describe('quorate certificate, settings and metrics', () => {
       ...daemon.fake,
       certificates: { list: async () => ({ replicas, now: '2026-01-02T03:04:05.000Z' }) },
     };
-    const { out } = await quorate(['certificate', 'list']);
+    const { out } = await quorate(['cluster', 'certificate', 'list']);
     expect(out).toMatch(
       /n1 +public +EXPIRED 1 d ago[\s\S]*n1 +peer +in 1 d +2026-01-03 +automatic[\s\S]*n1 +cluster-ca +in 3652 d[^\n]*manual[\s\S]*n2 did not respond\./,
     );
   });
 
   it('shows the settings and the metrics history', async () => {
-    expect((await quorate(['settings', 'show'])).out).toMatch(/replica +n1\nconfig file +none[\s\S]*heartbeat 100 ms/);
+    expect((await quorate(['settings', 'list', '--local'])).out).toMatch(
+      /replica +n1\nconfig file +none[\s\S]*heartbeat 100 ms/,
+    );
     expect((await quorate(['metrics'])).out).toMatch(/^Write latency \(p99\) +\S+ .* ms /m);
-    expect((await quorate(['metrics', '--points', '0'])).err).toContain('--points');
+    expect((await quorate(['host', 'history', '--all', '--points', '0'])).err).toContain('--points');
   });
 
   it('draws a sparkline with gaps for missing values', () => {

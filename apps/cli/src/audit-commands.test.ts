@@ -1,4 +1,4 @@
-// Tests `quorate audit` against the daemon's admin socket with a fake audit service.
+// Tests `quorate cluster audit` against the daemon's admin socket with a fake audit service.
 
 import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
@@ -80,32 +80,32 @@ const serve = async (entries: readonly AuditEntry[], overrides: Partial<FakeServ
 const quorate = (...args: readonly string[]) => runCommand(['--socket', socketPath, ...args]);
 const inDirectory = (name: string) => path.join(directory, name);
 
-describe('quorate audit list', () => {
+describe('quorate cluster audit list', () => {
   it('prints the actor, action and target, and the command for older entries', async () => {
     await serve(createChain(3));
-    const { status, out } = await quorate('audit', 'list', '--limit', '2');
+    const { status, out } = await quorate('cluster', 'audit', 'list', '--limit', '2');
     expect(status).toBe(0);
     expect(out).toContain('ada    10.0.0.9  joinTokens.create  tok-3');
-    expect(out).toContain('Older entries: quorate audit list --cursor 1');
+    expect(out).toContain('Older entries: quorate cluster audit list --cursor 1');
   });
 
   it('names the invalid option', async () => {
     await serve([]);
-    const { status, err } = await quorate('audit', 'list', '--since', 'yesterday');
+    const { status, err } = await quorate('cluster', 'audit', 'list', '--since', 'yesterday');
     expect(status).toBe(64);
     expect(err).toContain('--since');
   });
 });
 
-describe('quorate audit export', () => {
+describe('quorate cluster audit export', () => {
   it('writes an export that can be verified without a cluster', async () => {
     const entries = createChain(2_000);
     await serve(entries);
     const file = inDirectory('audit.ndjson');
-    const exported = await quorate('audit', 'export', '--to', file, '--json');
+    const exported = await quorate('cluster', 'audit', 'export', '--to', file, '--json');
     expect(JSON.parse(exported.out)).toMatchObject({ ok: true, entries: 2_000, lastHash: entries.at(-1)?.hash });
     expect((await stat(file)).mode & 0o777).toBe(0o600);
-    const verified = await runCommand(['audit', 'verify', '--file', file]);
+    const verified = await runCommand(['cluster', 'audit', 'verify', '--file', file]);
     expect([verified.status, verified.out]).toEqual([
       0,
       `The audit log of the class security is intact (2000 entries, 1 to 2000).\n` +
@@ -116,7 +116,7 @@ describe('quorate audit export', () => {
   it('prints characters that are split across chunks of the download', { tags: ['extended'] }, async () => {
     const entries = createChain(2_000, '€'.repeat(900));
     await serve(entries);
-    const { status, out } = await quorate('audit', 'export', '--to', '-');
+    const { status, out } = await quorate('cluster', 'audit', 'export', '--to', '-');
     expect([status, out.split('€').length - 1]).toEqual([0, 2_000 * 900]);
   });
 
@@ -128,7 +128,7 @@ describe('quorate audit export', () => {
         throw new Error('lost');
       },
     });
-    const { status } = await quorate('audit', 'export', '--to', inDirectory('copy'));
+    const { status } = await quorate('cluster', 'audit', 'export', '--to', inDirectory('copy'));
     expect(status).not.toBe(0);
     expect((await readdir(inDirectory('.'))).filter((name) => name.startsWith('copy'))).toEqual([]);
   });
@@ -137,29 +137,29 @@ describe('quorate audit export', () => {
     await serve(createChain(1));
     const file = inDirectory('notes');
     for (const name of [file, `${file}.part`]) await writeFile(name, 'mine');
-    expect((await quorate('audit', 'export', '--to', file)).status).not.toBe(0);
+    expect((await quorate('cluster', 'audit', 'export', '--to', file)).status).not.toBe(0);
     expect(await readFile(file, 'utf8')).toBe('mine');
-    expect((await quorate('audit', 'export', '--to', file, '--force')).status).toBe(0);
+    expect((await quorate('cluster', 'audit', 'export', '--to', file, '--force')).status).toBe(0);
     expect(await readFile(`${file}.part`, 'utf8')).toBe('mine');
   });
 });
 
-describe('quorate audit verify', () => {
+describe('quorate cluster audit verify', () => {
   it('prints the latest hash of an intact log', async () => {
     const entries = createChain(4);
     await serve(entries);
-    expect((await quorate('audit', 'verify')).out).toContain(`Latest hash: ${entries.at(-1)?.hash}`);
+    expect((await quorate('cluster', 'audit', 'verify')).out).toContain(`Latest hash: ${entries.at(-1)?.hash}`);
   });
 
   it('reports a modified entry, both in the cluster and in an export', async () => {
     const forged = createChain(4).map((entry) => (entry.seq === 3 ? { ...entry, target: 'other' } : entry));
     await serve(forged);
-    const live = await quorate('audit', 'verify');
+    const live = await quorate('cluster', 'audit', 'verify');
     expect([live.status, live.err]).toEqual([65, expect.stringContaining('entry 3 was modified')]);
     const file = inDirectory('copy');
-    await quorate('audit', 'export', '--to', file);
+    await quorate('cluster', 'audit', 'export', '--to', file);
     expect((await readFile(file, 'utf8')).split('\n')).toHaveLength(5);
-    expect(await quorate('audit', 'verify', '--file', file, '--json')).toMatchObject({
+    expect(await quorate('cluster', 'audit', 'verify', '--file', file, '--json')).toMatchObject({
       status: 65,
       err: expect.stringContaining('AUDIT_CHAIN_INVALID'),
     });
@@ -169,7 +169,7 @@ describe('quorate audit verify', () => {
     const file = inDirectory('copy');
     const verify = async (entries: readonly AuditEntry[]) => {
       await writeFile(file, entries.map((entry) => JSON.stringify(entry)).join('\n'));
-      return runCommand(['audit', 'verify', '--file', file]);
+      return runCommand(['cluster', 'audit', 'verify', '--file', file]);
     };
     const entries = [...createChain(3), ...createChain(5, '{}', 'data').slice(2)];
     expect((await verify(entries)).out).toContain('class data is intact (3 entries, 3 to 5)');
@@ -180,12 +180,12 @@ describe('quorate audit verify', () => {
   it('rejects a file that is not an audit log export', async () => {
     const file = inDirectory('notes');
     await writeFile(file, 'shopping list\n');
-    expect(await quorate('audit', 'verify', '--file', file)).toMatchObject({
+    expect(await quorate('cluster', 'audit', 'verify', '--file', file)).toMatchObject({
       status: 65,
       err: expect.stringContaining('line 1 is not a valid audit log entry'),
     });
     await writeFile(file, 'x'.repeat(400_000));
-    expect((await quorate('audit', 'verify', '--file', file)).status).toBe(64);
-    expect((await quorate('audit', 'verify', '--file', inDirectory('nothing'))).status).toBe(64);
+    expect((await quorate('cluster', 'audit', 'verify', '--file', file)).status).toBe(64);
+    expect((await quorate('cluster', 'audit', 'verify', '--file', inDirectory('nothing'))).status).toBe(64);
   });
 });

@@ -1,5 +1,5 @@
 /**
- * Verifies the hash chain of an exported audit log for the `quorate audit` commands. The export is verified as a
+ * Verifies the hash chain of an exported audit log for the `quorate cluster audit` commands. The export is verified as a
  * stream, so it is never held in memory.
  */
 import { createHash } from 'node:crypto';

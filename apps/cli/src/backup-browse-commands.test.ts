@@ -107,7 +107,7 @@ afterEach(async () => {
 });
 const backup = (...args: string[]) => runCommand(['--socket', path.join(directory, 's'), 'backup', ...args]);
 
-describe('quorate backup browse', () => {
+describe('quorate cluster backup browse', () => {
   it('lists record kinds, lists records, and shows one record', async () => {
     expect((await backup('browse', NAME)).out).toMatch(/schedules +2 +10 B/);
     const listed = await backup('browse', NAME, '--prefix', 'schedules/', '--all');
@@ -134,7 +134,7 @@ describe('quorate backup browse', () => {
   });
 });
 
-describe('quorate backup diff', () => {
+describe('quorate cluster backup diff', () => {
   it('compares a backup with the live data or with another backup', async () => {
     expect((await backup('diff', NAME)).out).toContain('- schedules/a');
     await backup('diff', NAME, OTHER, '--prefix', 'schedules/', '--change', 'removed', '--internal');
@@ -147,10 +147,10 @@ describe('quorate backup diff', () => {
   });
 });
 
-describe('quorate backup find', () => {
+describe('quorate cluster backup browse --find', () => {
   it('reports which backup still contains a record', async () => {
     const found = await backup('find', NAME, 'schedules/a', '--limit', '9');
-    expect(found.out).toContain(`quorate backup browse ${NAME} --record schedules/a`);
+    expect(found.out).toContain(`quorate cluster backup browse ${NAME} --record schedules/a`);
     expect(requests).toEqual([{ name: NAME, path: 'schedules/a', limit: 9 }]);
     expect(await backup('find', NAME, 'schedules/a', '--limit', '99')).toMatchObject({
       status: 64,

@@ -1,4 +1,4 @@
-// Tests `quorate backup` against the daemon's admin socket with a fake backup service.
+// Tests `quorate cluster backup` against the daemon's admin socket with a fake backup service.
 
 import { createHash } from 'node:crypto';
 import { mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
@@ -148,7 +148,7 @@ const fakeBackupService = (found: Snapshot): ApiServices['backups'] => ({
   },
 });
 
-describe('quorate backup', () => {
+describe('quorate cluster backup', () => {
   it('lists each backup and its copies on one line', async () => {
     expect((await quorate(['list'])).out).toBe(
       [
@@ -269,7 +269,7 @@ describe('quorate backup', () => {
   });
 });
 
-describe('quorate backup download', () => {
+describe('quorate cluster backup download', () => {
   it('writes a private file if the checksum matches', async () => {
     const to = path.join(directory, 'copy.db');
     expect(await quorate(['download', NAME, '--to', to])).toMatchObject({
@@ -298,7 +298,7 @@ describe('quorate backup download', () => {
   });
 });
 
-describe('quorate backup import', () => {
+describe('quorate cluster backup import', () => {
   it('uploads a file under its own name, or under a name derived from its modification time', async () => {
     const quorateFile = path.join(directory, NAME);
     const etcdFile = path.join(directory, 'etcd.snapshot');
@@ -333,7 +333,7 @@ describe('quorate backup import', () => {
     await writeFile(file, CONTENT);
     expect(await quorate(['import', file])).toMatchObject({
       status: 13,
-      err: expect.stringContaining(`quorate backup show ${NAME}`),
+      err: expect.stringContaining(`quorate cluster backup show ${NAME}`),
     });
   });
 

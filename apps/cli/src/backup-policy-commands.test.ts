@@ -1,4 +1,4 @@
-// Tests `quorate backup policy` against the daemon's admin socket with a fake policy service.
+// Tests `quorate cluster backup policy` against the daemon's admin socket with a fake policy service.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -72,7 +72,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 const quorate = (args: readonly string[], options?: CommandOptions) =>
-  runCommand(['--socket', path.join(directory, 's'), 'backup', 'policy', ...args], options);
+  runCommand(['--socket', path.join(directory, 's'), 'cluster', 'backup', 'policy', ...args], options);
 
 it('shows the effective policy, differences between configuration files, and per-replica overrides', async () => {
   const { out } = await quorate(['show']);

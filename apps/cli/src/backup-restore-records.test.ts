@@ -90,7 +90,7 @@ afterEach(async () => {
 });
 const backup = (...args: string[]) => runCommand(['--socket', path.join(directory, 's'), 'backup', ...args]);
 
-describe('quorate backup restore-records', () => {
+describe('quorate cluster backup restore-records', () => {
   it('restores the records under each specified prefix', async () => {
     const { status } = await runCommand([
       '--socket',
@@ -135,7 +135,7 @@ describe('quorate backup restore-records', () => {
     expect(requests).toEqual([['plan', { name: NAME, paths: ['schedules/gone'] }]]);
     const { out } = await backup('restore-records', NAME, '--path', 'schedules/gone', '--yes');
     expect(out).toContain(
-      `Restored 2 records (4 unchanged, 1 rejected).\nTo undo this within 24 hours, run: quorate backup undo-records ${ID}\n`,
+      `Restored 2 records (4 unchanged, 1 rejected).\nTo undo this within 24 hours, run: quorate cluster backup restore-records --undo ${ID}\n`,
     );
     expect(requests.at(-1)).toEqual(['apply', { name: NAME, paths: ['schedules/gone'], revision: '12' }]);
   });
@@ -150,7 +150,7 @@ describe('quorate backup restore-records', () => {
   });
 });
 
-describe('quorate backup undo-records', () => {
+describe('quorate cluster backup restore-records --undo', () => {
   it('lists the restores that can be undone', async () => {
     expect((await backup('undo-records')).out).toMatch(/schedules\/\* +quorate-20260606T031500Z\.db +ada/);
     expect(

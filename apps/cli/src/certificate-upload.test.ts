@@ -1,4 +1,4 @@
-// Tests how `quorate certificate upload` reads its files and its password, against a fake service.
+// Tests how `quorate cluster certificate upload` reads its files and its password, against a fake service.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -25,7 +25,7 @@ it('prompts for a required password only on a terminal, and limits the size of a
   await socket.listen(path.join(dir, 's'));
   const file = path.join(dir, 'dashboard.pfx');
   const upload = (options: CommandOptions, ...args: string[]) =>
-    runCommand(['--socket', path.join(dir, 's'), 'certificate', 'upload', file, ...args], options);
+    runCommand(['--socket', path.join(dir, 's'), 'cluster', 'certificate', 'upload', file, ...args], options);
 
   expect((await upload({})).err).toContain('cannot read the file');
   await writeFile(file, Buffer.alloc(CERTIFICATE_FILE_MAX_BYTES));

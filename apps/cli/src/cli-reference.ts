@@ -1,15 +1,17 @@
 /** Generates docs/reference/cli.md from the command definitions. A test verifies that the page is up to date. */
+
 import type { Command } from 'commander';
-import { createProgram } from './program';
+import { createProgram, ENVIRONMENT_HELP } from './program';
+import { flattenWithForms } from './usage/forms';
 import { GLOBAL_OPTIONS_NOTE } from './usage/help';
-import { commandPath, flattenCommands, isLeaf } from './usage/tree';
+import { commandPath, isLeaf } from './usage/tree';
 
 const WIDTH = 130;
 
 /** Returns the Markdown of the CLI reference: an introduction, followed by the help text of every command. */
 export const renderCliReference = async (): Promise<string> => {
   const program = await createProgram(() => async () => undefined, { out: () => undefined });
-  const sections = flattenCommands(program)
+  const sections = flattenWithForms(program)
     .filter(isLeaf)
     .map((command) =>
       [
@@ -21,7 +23,7 @@ export const renderCliReference = async (): Promise<string> => {
         '',
       ].join('\n'),
     );
-  return [INTRODUCTION, '```text', renderHelp(program), '```', '', ...sections].join('\n');
+  return [INTRODUCTION, '```text', renderHelp(program), '', ENVIRONMENT_HELP, '```', '', ...sections].join('\n');
 };
 
 const INTRODUCTION = `# CLI reference
@@ -35,6 +37,10 @@ can appear anywhere on the command line.
 - **Verbs.** All nouns use the same verbs: \`list\` (alias \`ls\`), \`show\` (alias \`get\`), \`create\`, \`set\` and \`delete\`
   (alias \`rm\`). Without a name, \`get\` lists the resources. Destructive commands ask for confirmation unless you pass
   \`--yes\` or \`-y\`.
+- **Forms.** A flag can select another form of a command, such as \`quorate host maintenance --end\`. Each form has its
+  own entry below.
+- **Several VMs.** The commands that show \`[vm...]\` take several names or \`--selector\`. A failure for one VM does not
+  stop the others. The exit status is that of the first failure, and \`-o json\` prints one line for each VM.
 - **Connection.** The CLI connects to the replicas given by \`--socket\`, \`--endpoint\` or \`QUORATE_ENDPOINTS\`. Otherwise
   it uses the context selected by \`--context\`, \`QUORATE_CONTEXT\` or \`quorate config use\`. Without a context, it uses
   the admin socket of the replica installed on the same host.

@@ -78,8 +78,10 @@ describe.skipIf(installedQemu === null)('cloud-init settings', () => {
   });
 
   it('gives a new VM the saved keys and the largest binary user data, and a clone the same', async () => {
-    await succeed(`ssh-key create laptop ${await file('a.pub', `# mine\r\n${createKey('A')}\r\n`)}`);
-    expect((await quorate(`ssh-key create again ${join(quorated.directory, 'a.pub')}`)).err).toContain('already saved');
+    await succeed(`account ssh-key create laptop ${await file('a.pub', `# mine\r\n${createKey('A')}\r\n`)}`);
+    expect((await quorate(`account ssh-key create again ${join(quorated.directory, 'a.pub')}`)).err).toContain(
+      'already saved',
+    );
     const userData = gzipSync(Buffer.concat([Buffer.from('#!/bin/sh\nexit\n'), randomBytes(127 * 1_024)]));
     await succeed(`vm create web --image cloud --memory 16M --no-start --user-data ${await file('big', userData)}`);
     await succeed('vm clone web copy');
@@ -161,14 +163,16 @@ describe.skipIf(installedQemu === null)('cloud-init settings', () => {
     };
     const asAda = (line: string, input = '') => runCommand(line.split(' '), { ...options, input });
     expect(await asAda('login --user ada --password-stdin', PASSWORD)).toMatchObject({ status: 0 });
-    expect((await asAda('ssh-key list')).out).toContain('no saved SSH keys');
-    expect((await asAda('ssh-key delete laptop')).err).toContain('no saved SSH key named laptop');
-    await succeed('ssh-key delete laptop');
-    expect((await succeed('ssh-key list')).out).toContain('no saved SSH keys');
+    expect((await asAda('account ssh-key list')).out).toContain('no saved SSH keys');
+    expect((await asAda('account ssh-key delete laptop')).err).toContain('no saved SSH key named laptop');
+    await succeed('account ssh-key delete laptop');
+    expect((await succeed('account ssh-key list')).out).toContain('no saved SSH keys');
   });
 
   it('keeps secrets out of jobs, VMs, the audit log, the log and etcd', async () => {
-    const outputs = await Promise.all(['job list', 'audit list', 'vm list'].map((line) => succeed(`${line} --json`)));
+    const outputs = await Promise.all(
+      ['job list', 'cluster audit list', 'vm list'].map((line) => succeed(`${line} --json`)),
+    );
     const etcdLogs = await findFiles(/\.wal$/);
     expect(etcdLogs.some((log) => log.includes('compute/vms/web'))).toBe(true);
     const texts = [...outputs.map(({ out }) => out), daemon.stderr(), ...etcdLogs];

@@ -21,13 +21,13 @@ describe('quorate cluster shutdown', () => {
     expect(out).toMatch(/1\. .* 100: web1, web2\n2\. .* 10: db1\n3\. Power off the replicas: n1, n2\nWarning: Host n3/);
     expect((await quorate('cluster shutdown', { answer: 'no' })).err).toContain('CONFIRMATION_REQUIRED');
     expect((await quorate('cluster shutdown --yes --timeout 2h')).err).toContain('--timeout');
-    expect((await quorate('host shutdown --yes')).err).toContain('--all');
-    expect((await quorate('host shutdown n1 --all --yes')).status).not.toBe(0);
+    expect((await quorate('cluster shutdown --yes')).err).toContain('--all');
+    expect((await quorate('cluster shutdown n1 --all --yes')).status).not.toBe(0);
     expect((await quorate('task show cluster.shutdown')).err).toContain('NOT_FOUND');
   });
 
   it('starts and cancels a shutdown', async () => {
-    expect((await quorate('host shutdown --all --no-wait', { answer: 'shutdown' })).status).toBe(0);
+    expect((await quorate('cluster shutdown --no-wait', { answer: 'shutdown' })).status).toBe(0);
     expect((await quorate('task cancel cluster.shutdown')).out).toBe('Cluster shutdown: canceled\n');
   });
 

@@ -338,12 +338,12 @@ quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
       successor: { name: 'n2' },
       candidates: [{ name: 'n2' }, { name: 'n3' }],
     });
-    expect((await quorate(['cluster', 'leader', 'show'])).out).toBe(out);
+    expect((await quorate(['cluster', 'leader'])).out).toBe(out);
   });
 
   it('transfers leadership to the best candidate after confirmation', async () => {
     await serve();
-    const { status, out, questions } = await quorate(['cluster', 'leader', 'transfer'], { answer: 'n2' });
+    const { status, out, questions } = await quorate(['cluster', 'leader', '--transfer'], { answer: 'n2' });
     expect(status).toBe(0);
     expect(out).toMatch(
       /^transfer leadership from n1 to n2\n\n- Leadership is transferred from n1 to n2\. [\s\S]*transferred leadership to n2 \(6e32\) in 12 ms\n$/,
@@ -354,7 +354,7 @@ quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
 
   it('transfers leadership to the named member without a prompt if --yes is passed', async () => {
     await serve();
-    const { status, out, err } = await quorate(['cluster', 'leader', 'transfer', 'n2', '--yes', '--json']);
+    const { status, out, err } = await quorate(['cluster', 'leader', '--transfer', 'n2', '--yes', '--json']);
     expect([status, err, JSON.parse(out)]).toEqual([0, '', { leaderId: n2Id, name: 'n2', tookMs: 12 }]);
   });
 
@@ -363,22 +363,22 @@ quorum: 3 of 3 voters reachable, 2 required; survives 1 more failure
     ['a non-interactive run without --yes', {}],
   ])('does not transfer leadership after %s', async (_name, options) => {
     await serve();
-    const { status, err } = await quorate(['cluster', 'leader', 'transfer'], options);
+    const { status, err } = await quorate(['cluster', 'leader', '--transfer'], options);
     expect([status, transferRequests()]).toEqual([64, []]);
     expect(err).toContain('error CONFIRMATION_REQUIRED');
   });
 
   it('does nothing if the member already leads, and reports why a transfer is impossible', async () => {
     await serve();
-    expect(await quorate(['cluster', 'leader', 'transfer', 'n1', '--yes'])).toMatchObject({
+    expect(await quorate(['cluster', 'leader', '--transfer', 'n1', '--yes'])).toMatchObject({
       status: 0,
       out: 'n1 (6e31) is already the leader\n',
     });
-    expect((await quorate(['cluster', 'leader', 'transfer', 'n9', '--yes'])).status).toBe(65);
+    expect((await quorate(['cluster', 'leader', '--transfer', 'n9', '--yes'])).status).toBe(65);
     const singleMember = [member('n1', { isLeader: true })];
     await sockets.pop()?.close({ graceMs: 100 });
     await serve(withCluster({ previewLeadership: (to) => previewLeadership(singleMember, to) }));
-    const rejected = await quorate(['cluster', 'leader', 'transfer', '--yes']);
+    const rejected = await quorate(['cluster', 'leader', '--transfer', '--yes']);
     expect([rejected.status, rejected.err]).toEqual([
       75,
       expect.stringContaining('There is no other voter that could become the leader.'),
@@ -440,7 +440,7 @@ describe('a command whose result is unknown', () => {
   });
 });
 
-describe('quorate cluster member promote', () => {
+describe('quorate cluster member set --voter', () => {
   const learner = (overrides: object = {}) =>
     member('n4', { id: '4d', role: 'learner', phase: 'catching-up', ...overrides });
   const withMember = (extraMember: ReturnType<typeof member>) =>
@@ -449,7 +449,7 @@ describe('quorate cluster member promote', () => {
 
   it('shows the effect on the quorum, prompts for the name, and promotes the learner', async () => {
     await serve(withMember(learner()));
-    const { status, out, questions } = await quorate(['cluster', 'member', 'promote', 'n4'], { answer: 'n4' });
+    const { status, out, questions } = await quorate(['cluster', 'member', 'set', '--voter', 'n4'], { answer: 'n4' });
     expect(status).toBe(0);
     expect(out).toMatch(
       /^promote n4 \(4d\): learner, catching-up\n[\s\S]*voters +3 +4\n[\s\S]*n4 \(4d\) is now a voter: survives 1 more failure\n$/,
@@ -459,22 +459,22 @@ describe('quorate cluster member promote', () => {
 
   it('rejects an unreachable learner without prompting', async () => {
     await serve(withMember(learner({ phase: 'stalled' })));
-    const { status, err, questions } = await quorate(['cluster', 'member', 'promote', 'n4', '--yes']);
+    const { status, err, questions } = await quorate(['cluster', 'member', 'set', '--voter', 'n4', '--yes']);
     expect([status, questions, promoteRequests()]).toEqual([75, [], []]);
     expect(err).toContain('error MEMBER_NOT_READY: cannot promote n4 yet: This replica is unreachable');
   });
 
   it('promotes nothing without a confirmation', async () => {
     await serve(withMember(learner()));
-    expect((await quorate(['cluster', 'member', 'promote', 'n4'])).status).toBe(64);
+    expect((await quorate(['cluster', 'member', 'set', '--voter', 'n4'])).status).toBe(64);
     expect(promoteRequests()).toEqual([]);
   });
 });
 
-describe('quorate cluster member actions', () => {
+describe('quorate cluster member list --actions', () => {
   it('shows which actions are allowed, and the reason and alternative for the others', async () => {
     await serve();
-    const { status, out } = await quorate(['cluster', 'member', 'actions', 'n1']);
+    const { status, out } = await quorate(['cluster', 'member', 'list', '--actions', 'n1']);
     expect(status).toBe(0);
     expect(out).toMatch(/^n1 \(6e31\): voter, leader, ready\n/);
     expect(out).toMatch(/transfer +no +This member is already the leader\. Choose another voter\./);
@@ -482,7 +482,7 @@ describe('quorate cluster member actions', () => {
       /remove +with --force +The cluster currently tolerates 1 failure, and would tolerate none afterward\./,
     );
     expect(out).toMatch(/demote +no +Standby replicas require etcd 3.6 or newer/);
-    const json = await quorate(['cluster', 'member', 'actions', 'n2', '--json']);
+    const json = await quorate(['cluster', 'member', 'list', '--actions', 'n2', '--json']);
     expect(JSON.parse(json.out)).toMatchObject({
       id: n2Id,
       actions: { transfer: { allowed: true }, promote: { allowed: false } },
@@ -493,17 +493,7 @@ describe('quorate cluster member actions', () => {
 describe('quorate cluster join-token', () => {
   it('creates a token and prints it with the command to run on the new host', async () => {
     await serve();
-    const { status, out } = await quorate([
-      'cluster',
-      'join-token',
-      'create',
-      '--ttl',
-      '15m',
-      '--max-uses',
-      '2',
-      '--name',
-      'rack 4',
-    ]);
+    const { status, out } = await quorate(['host', 'add', '--ttl', '15m', '--count', '2', '--name', 'rack 4']);
     expect(status).toBe(0);
     expect(out).toMatch(/token +qrt_join_secret\ninvitation +qrt_invite_secret\n/);
     expect(out).toContain('quorated join --invite qrt_invite_secret');
@@ -513,7 +503,7 @@ describe('quorate cluster join-token', () => {
 
   it('prints the complete response with --output json', async () => {
     await serve();
-    const { out } = await quorate(['cluster', 'join-token', 'create', '--output', 'json']);
+    const { out } = await quorate(['host', 'add', '--output', 'json']);
     expect(JSON.parse(out)).toMatchObject({
       plaintext: 'qrt_join_secret',
       token: { id: 'tok-1' },
@@ -524,12 +514,12 @@ describe('quorate cluster join-token', () => {
   it.each([
     [['--ttl', '25h'], 'must be between 1m and 24h'],
     [['--ttl', 'soon'], 'must be a duration such as'],
-    [['--max-uses', '1.5'], '--max-uses "1.5": must be a positive integer'],
-    [['--max-uses', '99'], 'maxUses'],
+    [['--count', '1.5'], '--count "1.5": must be a positive integer'],
+    [['--count', '99'], 'maxUses'],
     [['--output', 'xml'], 'yaml'],
   ])('rejects %s with the reason', async (args, message) => {
     await serve();
-    const { status, err } = await quorate(['cluster', 'join-token', 'create', ...args]);
+    const { status, err } = await quorate(['host', 'add', ...args]);
     expect([status, err]).toEqual([64, expect.stringContaining(message)]);
     expect(fake.calls).toEqual([]);
   });
@@ -648,11 +638,11 @@ describe('quorate', () => {
     [['cluster', 'member', 'remove'], 'missing required argument'],
     [['cluster', 'simulate'], 'at least one failure with --down, --nodes or --links'],
     [['cluster', 'status', 'now'], 'too many arguments'],
-    [['apply', '-f', 'a.yaml', '--dry-run'], 'quorate diff -f FILE'],
+    [['apply', '-f', 'a.yaml', '--dry-run'], 'quorate apply --diff -f FILE'],
     [['vm', 'list', '--namespace', 'shop'], 'Did you mean --project?'],
     [['cluster'], 'requires a subcommand'],
     [['cluster', 'member', 'list', '--watch', 'x'], 'too many arguments'],
-    [['backup', 'list', '--limit', '1', '--limit', '2'], 'can be specified only once'],
+    [['cluster', 'backup', 'list', '--limit', '1', '--limit', '2'], 'can be specified only once'],
     [['cluster', 'events', '--limit', 'all'], 'must be a whole number'],
   ])('reports %s as a usage error', async (args, message) => {
     const { status, err, out } = await quorate(args);

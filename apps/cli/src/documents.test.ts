@@ -1,9 +1,10 @@
 /**
  * Verifies that `quorate` and `quorated` accept the commands, options and configuration keys that appear in the
- * documentation and in help examples. The commands are only parsed here. The `lab` drill and `documents.e2e.ts`
+ * documentation, in messages and in help examples. The commands are only parsed here. The `lab` drill and `documents.e2e.ts`
  * run them.
  */
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { isAppError } from '@quorate/core/errors/app-error';
@@ -16,14 +17,15 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { findCodeBlocks, readDocuments, stripCodeBlocks } from '../../../scripts/lib/documents.mjs';
 import { createProgram as createClient } from './program';
 import { parseShellCommands, type ShellCommand } from './testing/shell-commands';
-import { findSubcommand, flattenCommands } from './usage/tree';
+import { findForm, flattenWithForms, selectForm } from './usage/forms';
+import { findSubcommand } from './usage/tree';
 
 const documents = [...readDocuments()].map(([file, text]) => ({ file, text }));
 const configKeys = listConfigKeys();
 
 /** Removes the actions from a program, so that it only parses its arguments. */
 const withoutActions = (program: Command): Command => {
-  for (const command of flattenCommands(program)) {
+  for (const command of flattenWithForms(program)) {
     command
       .exitOverride()
       .configureOutput({ writeOut: () => undefined, writeErr: () => undefined, outputError: () => undefined });
@@ -53,7 +55,8 @@ const validateCommand = async ({ variables, words: [name = '', ...args] }: Shell
   ).problems;
   if (unknown.length > 0) return unknown.map(({ where, rule }) => `${where}: ${rule}`).join('; ');
   try {
-    await programs[name].parseAsync(args, { from: 'user' });
+    const selected = name === 'quorate' ? selectForm(programs[name], args) : { parser: programs[name], args };
+    await selected.parser.parseAsync([...selected.args], { from: 'user' });
     return null;
   } catch (thrown) {
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return null;
@@ -71,11 +74,12 @@ const validateMention = ({ words: [name = '', ...args] }: ShellCommand): string 
   let current = program;
   let isAbbreviated = false;
   for (const word of args) {
-    if (word === '--') break;
+    if (word === '--' || word === 'help') break;
     if (word === '--help' || word === '--version') continue;
-    if (word.startsWith('--')) {
-      const optionExists = (isAbbreviated ? flattenCommands(program) : [current, program]).some(({ options }) =>
-        options.some(({ long }) => long === word.split('=')[0]),
+    if (word.startsWith('--') && !word.includes('…')) {
+      const form = args.map((arg) => findForm(current, arg)).find(Boolean);
+      const optionExists = (isAbbreviated ? flattenWithForms(program) : [form ?? current, program]).some(
+        (command) => command.name() === word || command.options.some(({ long }) => long === word.split('=')[0]),
       );
       if (!optionExists) return `${name} has no ${word} here`;
       continue;
@@ -128,10 +132,45 @@ describe('commands in the documentation', () => {
   });
 });
 
+/** Besides tests and documents, these files have strings that start with "quorate" but label a hash or a key. */
+const NOT_MESSAGES = [
+  '*.test.*',
+  '*.md',
+  '*/access/password.ts',
+  '*/host-fingerprint.ts',
+  '*/secret-cipher.ts',
+  'packages/restic/src/index-cache.ts',
+  'packages/restic/src/repository.ts',
+];
+
+describe('commands in messages and scripts', () => {
+  it('exist, with their options', async () => {
+    const root = path.resolve(import.meta.dirname, '../../..');
+    const pattern = ['-e', 'quorate ', '--', 'apps', 'packages', 'deploy', 'integrations', 'examples', 'scripts'];
+    const files = execFileSync('git', ['grep', '-lI', ...pattern, ...NOT_MESSAGES.map((file) => `:!${file}`)], {
+      cwd: root,
+      encoding: 'utf8',
+    });
+    const errors: string[] = [];
+    let checked = 0;
+    for (const file of files.trim().split('\n')) {
+      const text = (await readFile(path.join(root, file), 'utf8')).replaceAll(/\$\{[^{}]*\}/g, '…');
+      const mentions = [...text.matchAll(/(?<=["'`])(?:sudo )?(quorate [a-z][^"'`\n\\|&;#(),$]*)/g)].map(
+        ([, typed = '']) => ({ variables: {}, words: typed.trim().split(/ +/) }),
+      );
+      checked += mentions.length;
+      for (const { typed, rejection } of await collectErrors(mentions, validateMention))
+        errors.push(`${file}: "${typed}": ${rejection}`);
+    }
+    expect(errors).toEqual([]);
+    expect(checked).toBeGreaterThan(1_000);
+  });
+});
+
 describe('examples in the help text', () => {
   it.each(['quorate', 'quorated'] as const)('are valid for %s', async (name) => {
     const helpTexts: string[] = [];
-    for (const command of flattenCommands(programs[name]))
+    for (const command of flattenWithForms(programs[name]))
       command.configureOutput({ writeOut: (text) => void helpTexts.push(text) }).outputHelp();
     const examples = helpTexts
       .join('\n')
@@ -185,7 +224,7 @@ describe('the command checker', () => {
   });
 
   it.each([
-    ['quorate backup polisy show', /no command polisy/],
+    ['quorate cluster backup polisy show', /no command polisy/],
     ['quorated … --cofnig FILE', /no --cofnig/],
     ['quorate cluster member remove NAME --yess', /no --yess/],
   ])('rejects the invalid mention %s', async (line, rejection) => {

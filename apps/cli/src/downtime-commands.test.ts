@@ -58,11 +58,11 @@ describe('a VM that needs a restart after a pause was shown', () => {
   });
 });
 
-describe('quorate node drain', () => {
+describe('quorate host maintenance --vms-only', () => {
   it('shows the plan, and does not take --yes as consent to downtime', async () => {
     const { quorate, listOnNode } = await connect();
-    expect((await quorate('node drain quorate-0')).err).toContain('again with --allow-downtime');
-    const { out, err } = await quorate('node drain quorate-0 --yes');
+    expect((await quorate('host maintenance --vms-only quorate-0')).err).toContain('again with --allow-downtime');
+    const { out, err } = await quorate('host maintenance --vms-only quorate-0 --yes');
     expect(out).toMatch(/db1 +live .*\nweb1 +restart/);
     expect(err).toContain('DOWNTIME_NOT_ALLOWED');
     expect(await listOnNode()).toEqual(['db1', 'web1']);
@@ -70,12 +70,12 @@ describe('quorate node drain', () => {
 
   it('fails and names the VMs that remain, and succeeds once their downtime is accepted', async () => {
     const { quorate, listOnNode } = await connect();
-    expect(await quorate('node drain quorate-0 --yes --live-only')).toMatchObject({
+    expect(await quorate('host maintenance --vms-only quorate-0 --yes --live-only')).toMatchObject({
       status: 65,
       err: expect.stringMatching(/DRAIN_INCOMPLETE.*remain on node quorate-0: web1/),
     });
     expect(await listOnNode()).toEqual(['web1']);
-    expect(await quorate('node drain quorate-0', 'quorate-0')).toMatchObject({
+    expect(await quorate('host maintenance --vms-only quorate-0', 'quorate-0')).toMatchObject({
       status: 0,
       questions: [expect.stringContaining('with downtime for 1 VM')],
     });

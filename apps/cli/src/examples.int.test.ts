@@ -89,22 +89,22 @@ describe('a new administrator', () => {
     expect(changed.stdout).toContain('changed the password of ada');
     await shell(`printf '%s\\n' "$N" | quorate login --user ada --password-stdin --context lab`, { N: NEW_PASSWORD });
     const contextOnly = { QUORATE_ENDPOINTS: '', QUORATE_CA_FINGERPRINT: '' };
-    expect((await shell('quorate cluster status && quorate whoami && quorate token list', contextOnly)).stdout).toMatch(
-      /n1 \(connected\) +voter, leader[\s\S]*role +admin[\s\S]*quorate login on /,
-    );
-    expect((await shell('quorate session list --json', contextOnly)).stdout).toContain('"sessions":[]');
+    expect(
+      (await shell('quorate cluster status && quorate account show && quorate token list', contextOnly)).stdout,
+    ).toMatch(/n1 \(connected\) +voter, leader[\s\S]*role +admin[\s\S]*quorate login on /);
+    expect((await shell('quorate user session list --json', contextOnly)).stdout).toContain('"sessions":[]');
     const complete =
       'source <(quorate completion bash); COMP_WORDS=(quorate cluster member remove n); COMP_CWORD=4; _quorate; echo "${COMPREPLY[@]}"';
     // Completion offers nothing if the cluster takes more than three seconds to respond, as on a busy host.
     await expect.poll(async () => (await shell(complete, contextOnly)).stdout, { timeout: 30_000 }).toBe('n1\n');
     expect((await shell('quorate logout', contextOnly)).stdout).toBe('signed out of lab and revoked the token\n');
-    await expect(shell('quorate whoami', contextOnly)).rejects.toMatchObject({ code: 77 });
+    await expect(shell('quorate account show', contextOnly)).rejects.toMatchObject({ code: 77 });
     // The test starts eleven CLI processes in sequence, in addition to the wait for the completion.
   }, 120_000);
 
   it('reads the certificates, settings, metrics and audit log', async () => {
     const out = await withToken(
-      'quorate certificate list && quorate settings show && quorate metrics && quorate audit list --limit 3 && quorate audit verify',
+      'quorate cluster certificate list && quorate settings list --local && quorate host history --all && quorate cluster audit list --limit 3 && quorate cluster audit verify',
     );
     expect(out).toMatch(/cluster-ca +in [\s\S]*quorate \d+\.\d+\.\d+, etcd 3\.[\s\S]*security is intact/);
   });

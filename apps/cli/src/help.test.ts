@@ -1,37 +1,38 @@
 import { describe, expect, it } from 'vitest';
 import { createProgram } from './program';
 import { runCommand } from './testing/run-command';
-import { flattenCommands } from './usage/tree';
+import { flattenWithForms, listForms } from './usage/forms';
+import { commandPath, isLeaf } from './usage/tree';
 
 const program = await createProgram(() => async () => undefined, { out: () => undefined });
-const commandWords = (command: (typeof program)['commands'][number]): string[] =>
-  command.parent === null ? [] : [...commandWords(command.parent), command.name()];
-const commands = flattenCommands(program).filter((command) => command.commands.length === 0);
 
 describe('help output', () => {
-  it.each(commands.map((command) => [commandWords(command).join(' ')]))(
-    'of "%s" shows the usage, examples and a pointer to the global options',
-    async (command) => {
-      const { status, out, err } = await runCommand([...command.split(' '), '--help']);
-      expect([status, err]).toEqual([0, '']);
-      expect(out).toContain(`Usage: quorate ${command} [options]`);
-      expect(out).toMatch(new RegExp(`Examples:\\n {2}quorate ${command}`));
+  it('of every command and form shows the usage, examples or forms, and a pointer to the global options', () => {
+    for (const command of flattenWithForms(program).filter(isLeaf)) {
+      let out = '';
+      command.configureOutput({ writeOut: (text) => (out += text) }).outputHelp();
+      const path = commandPath(command).join(' ');
+      expect(out).toContain(`Usage: ${path} [options]`);
+      if (listForms(command).length === 0) expect(out, path).toContain(`Examples:\n  ${path.replace(/ --.*/, '')}`);
+      for (const form of listForms(command)) expect(out, path).toContain(`\n  ${form.name()}`);
       expect(out).toContain('"quorate --help"');
-    },
-  );
-
-  it('is printed with exit status 0 if no command is given', async () => {
-    expect(await runCommand([])).toMatchObject({
-      status: 0,
-      err: '',
-      out: expect.stringMatching(/Compute:\n {2}vm +Manage/),
-    });
+    }
   });
 
-  it('of the root command lists the top-level commands', async () => {
-    const { status, out } = await runCommand(['--help']);
-    expect(status).toBe(0);
-    expect(out).toMatch(/Compute:\n {2}vm +Manage/);
-    expect(out).toContain('QUORATE_ENDPOINTS');
+  it('of a form is printed if the command line has its flag', async () => {
+    const { status, out } = await runCommand(['host', 'replace', 'n1', '--help', '--finish']);
+    expect([status, out.split('\n')[0]]).toEqual([0, 'Usage: quorate host replace --finish [options] <name>']);
+  });
+
+  it.each([[[]], [['--help']]])('of the root command is short: %j', async (args) => {
+    const { status, out, err } = await runCommand(args);
+    expect([status, err]).toEqual([0, '']);
+    expect(out).toMatch(/VMs:\n {2}vm +Manage/);
+    expect(out.split('\n').length).toBeLessThan(80);
+  });
+
+  it('lists the connection options, environment variables and exit statuses on a page of their own', async () => {
+    const { out } = await runCommand(['help', 'environment']);
+    expect(out).toMatch(/--token-file.*QUORATE_ENDPOINTS.*130 +interrupted/s);
   });
 });

@@ -150,6 +150,6 @@ describe.skipIf(installedQemu === null || process.arch !== 'x64')('the image cat
     );
     await outputOf('image catalog delete corp --yes');
     expect(await outputOf('image catalog list')).not.toContain('corp');
-    expect(await outputOf('audit list --json')).toMatch(/imageCatalogs\.delete[\s\S]*imageCatalogs\.set/);
+    expect(await outputOf('cluster audit list --json')).toMatch(/imageCatalogs\.delete[\s\S]*imageCatalogs\.set/);
   });
 });

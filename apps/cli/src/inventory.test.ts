@@ -1,4 +1,4 @@
-// Tests `quorate inventory` against the daemon's API with fake VMs. The drill `guest-access` uses the real Ansible.
+// Tests `quorate export --ansible` against the daemon's API with fake VMs. The drill `guest-access` uses the real Ansible.
 
 import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';

@@ -74,7 +74,7 @@ describe('quorate job', () => {
         (job) => job.id,
       ),
     ).toEqual([id]);
-    expect((await quorate('queue', 'list')).out).toMatch(/hooks +active/);
+    expect((await quorate('job', 'queue', 'list')).out).toMatch(/hooks +active/);
   });
 
   it('exits with 10 for a failed job, retries the job successfully, and deletes it', async () => {
@@ -133,19 +133,24 @@ describe('quorate job', () => {
   });
 });
 
-describe('quorate queue and schedule', () => {
+describe('quorate job queue and schedule', () => {
   it('a paused queue starts no jobs until it is resumed', async () => {
-    expect((await quorate('queue', 'set', 'slow', '--cluster-limit', '1')).out).toMatch(/cluster concurrency +1\n/);
-    expect((await quorate('queue', 'pause', 'slow')).status).toBe(0);
+    expect((await quorate('job', 'queue', 'set', 'slow', '--cluster-limit', '1')).out).toMatch(
+      /cluster concurrency +1\n/,
+    );
+    expect((await quorate('job', 'queue', 'set', '--pause', 'slow')).status).toBe(0);
     const id = await enqueue('--queue', 'slow');
-    expect((await quorate('queue', 'drain', 'slow')).out).toBe('queue slow is paused and has no running jobs\n');
+    expect((await quorate('job', 'queue', 'set', '--drain', 'slow')).out).toBe(
+      'queue slow is paused and has no running jobs\n',
+    );
     expect((await quorate('job', 'wait', id, '--timeout', '500ms')).status).toBe(75);
-    expect((await quorate('queue', 'resume', 'slow')).status).toBe(0);
+    expect((await quorate('job', 'queue', 'set', '--resume', 'slow')).status).toBe(0);
     expect((await quorate('job', 'wait', id, '--timeout', '20s')).status).toBe(0);
   });
 
   it('a schedule creates jobs automatically and on request, and can be paused and deleted', async () => {
     const result = await quorate(
+      'job',
       'schedule',
       'set',
       'often',
@@ -161,11 +166,11 @@ describe('quorate queue and schedule', () => {
     expect([result.status, result.err]).toEqual([0, '']);
     const countScheduledJobs = async () => (await json<{ jobs: Job[] }>('job', 'list', '--queue', 'ticks')).jobs.length;
     await expect.poll(countScheduledJobs, { timeout: 30_000 }).toBeGreaterThan(0);
-    expect((await quorate('schedule', 'pause', 'often')).out).toMatch(/^often {2}every 1s {2}paused/);
-    expect((await quorate('schedule', 'run', 'often', '--wait')).status).toBe(0);
-    expect((await quorate('schedule', 'list')).out).toMatch(/often +every 1s +http\.request +paused/);
-    expect((await quorate('schedule', 'delete', 'often', '--yes')).out).toBe('deleted schedule often\n');
-    expect((await quorate('schedule', 'show', 'often')).status).toBe(65);
+    expect((await quorate('job', 'schedule', 'set', '--pause', 'often')).out).toMatch(/^often {2}every 1s {2}paused/);
+    expect((await quorate('job', 'schedule', 'run', 'often', '--wait')).status).toBe(0);
+    expect((await quorate('job', 'schedule', 'list')).out).toMatch(/often +every 1s +http\.request +paused/);
+    expect((await quorate('job', 'schedule', 'delete', 'often', '--yes')).out).toBe('deleted schedule often\n');
+    expect((await quorate('job', 'schedule', 'show', 'often')).status).toBe(65);
   });
 });
 

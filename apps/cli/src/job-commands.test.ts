@@ -1,4 +1,4 @@
-// Tests `quorate job` and `quorate queue` against the daemon's admin socket with fake job services.
+// Tests `quorate job` and `quorate job queue` against the daemon's admin socket with fake job services.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -488,22 +488,22 @@ describe('quorate job cancel, retry, delete', () => {
   });
 });
 
-describe('quorate queue', () => {
+describe('quorate job queue', () => {
   it('lists and shows queues with their job counts and limits', async () => {
     useJobs([], {
       queues: async () => [queue(), queue({ name: 'mail', isPaused: true, concurrency: { cluster: 10, replica: 2 } })],
     });
-    const { out } = await quorate(['queue', 'list']);
+    const { out } = await quorate(['job', 'queue', 'list']);
     expect(out).toMatch(
       /NAME +STATE +SCHEDULED +QUEUED +RUNNING.*LIMITS\ndefault +active +0 +2 +1 .*\nmail +paused .* 10 per cluster, 2 per replica\n/,
     );
-    expect((await quorate(['queue', 'show', 'mail'])).out).toMatch(
+    expect((await quorate(['job', 'queue', 'show', 'mail'])).out).toMatch(
       /state +paused\ncluster concurrency +10\nreplica concurrency +2[\s\S]*queued +2/,
     );
-    expect(JSON.parse((await quorate(['queue', 'show', 'default', '--json'])).out)).toEqual(queue());
-    expect((await quorate(['queue', 'show', 'none'])).err).toContain('queue "none" does not exist');
+    expect(JSON.parse((await quorate(['job', 'queue', 'show', 'default', '--json'])).out)).toEqual(queue());
+    expect((await quorate(['job', 'queue', 'show', 'none'])).err).toContain('queue "none" does not exist');
     useJobs([], { queues: async () => [] });
-    expect((await quorate(['queue', 'list'])).out).toBe(
+    expect((await quorate(['job', 'queue', 'list'])).out).toBe(
       'No queues found. A queue is created when its first job is enqueued.\n',
     );
   });
@@ -525,21 +525,27 @@ describe('quorate queue', () => {
       },
     };
     fake = { ...fake, queues };
-    expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', '10', '--replica-limit', 'none'])).out).toMatch(
-      /name +mail\nstate +paused/,
+    expect(
+      (await quorate(['job', 'queue', 'set', 'mail', '--cluster-limit', '10', '--replica-limit', 'none'])).out,
+    ).toMatch(/name +mail\nstate +paused/);
+    expect((await quorate(['job', 'queue', 'set', 'mail'])).err).toContain('no changes were specified');
+    expect((await quorate(['job', 'queue', 'set', 'mail', '--cluster-limit', '0'])).status).toBe(64);
+    expect((await quorate(['job', 'queue', 'set', 'mail', '--cluster-limit', 'few'])).status).toBe(64);
+    expect((await quorate(['job', 'queue', 'set', 'mail', '--failed-age', 'soon'])).err).toContain(
+      '--failed-age must be',
     );
-    expect((await quorate(['queue', 'set', 'mail'])).err).toContain('no changes were specified');
-    expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', '0'])).status).toBe(64);
-    expect((await quorate(['queue', 'set', 'mail', '--cluster-limit', 'few'])).status).toBe(64);
-    expect((await quorate(['queue', 'set', 'mail', '--failed-age', 'soon'])).err).toContain('--failed-age must be');
-    expect((await quorate(['queue', 'set', 'mail', '--failed-age', '5 minutes'])).status).toBe(0);
-    expect((await quorate(['queue', 'pause', 'mail'])).out).toBe('paused queue mail (1 job still running)\n');
-    expect((await quorate(['queue', 'resume', 'mail'])).out).toBe('resumed queue mail (2 jobs queued)\n');
-    expect(await quorate(['queue', 'drain', 'mail'])).toMatchObject({
+    expect((await quorate(['job', 'queue', 'set', 'mail', '--failed-age', '5 minutes'])).status).toBe(0);
+    expect((await quorate(['job', 'queue', 'set', '--pause', 'mail'])).out).toBe(
+      'paused queue mail (1 job still running)\n',
+    );
+    expect((await quorate(['job', 'queue', 'set', '--resume', 'mail'])).out).toBe(
+      'resumed queue mail (2 jobs queued)\n',
+    );
+    expect(await quorate(['job', 'queue', 'set', '--drain', 'mail'])).toMatchObject({
       out: 'queue mail is paused and has no running jobs\n',
       err: 'queue mail is paused; 2 jobs are still running\n',
     });
-    expect(await quorate(['queue', 'drain', 'mail', '--timeout', '0ms'])).toMatchObject({
+    expect(await quorate(['job', 'queue', 'set', '--drain', 'mail', '--timeout', '0ms'])).toMatchObject({
       status: 75,
       err: expect.stringContaining('but 2 jobs are still running'),
     });

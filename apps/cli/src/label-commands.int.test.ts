@@ -25,8 +25,8 @@ describe('labels', () => {
     ['vm label web1 app', 'KEY=VALUE'],
     ['vm label web1 app=web-', 'must be a label value'],
     ['vm create web9 --label _app=web', 'must be a label key'],
-    ['pool list -l a=b=c', 'must be a label selector'],
-    ['pool label shared tier=ssd', 'requires the admin role'],
+    ['storage list -l a=b=c', 'must be a label selector'],
+    ['storage set shared --label tier=ssd', 'requires the admin role'],
   ])('"%s" is rejected', async (line, message) => {
     const { status, err } = await quorate(line);
     expect(status).not.toBe(0);

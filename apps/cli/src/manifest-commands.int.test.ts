@@ -98,8 +98,8 @@ describe('manifest commands', () => {
 
   it.each([
     ['alert channel get ops', CHANNEL, 'critical', 'warning'],
-    ['schedule get ping', SCHEDULE, 'every: 2h', 'cron: " 0 3 * * * "'],
-    ['ssh-key get laptop', document('SSHKey', 'laptop', `publicKey: "${SSH_KEY}\\n"`), 'first', 'second'],
+    ['job schedule get ping', SCHEDULE, 'every: 2h', 'cron: " 0 3 * * * "'],
+    ['account ssh-key get laptop', document('SSHKey', 'laptop', `publicKey: "${SSH_KEY}\\n"`), 'first', 'second'],
     ['image catalog get debian', document('ImageCatalog', 'debian', 'url: "https://example.com/old"'), '/old', '/new'],
   ])('creates, exports, updates and deletes the resource of "%s"', EXTENDED, async (...[get, manifest, from, to]) => {
     expect(await outputOf('apply -f - --set kinds', manifest)).toContain('Done: 1 created.');
@@ -118,7 +118,7 @@ describe('manifest commands', () => {
   it('deletes nothing if the wrong project is selected, and says why', EXTENDED, async () => {
     const input = group('web, project: production');
     await outputOf('apply -f -', document('Project', 'production', '') + input);
-    for (const command of ['diff', 'apply', 'delete --yes'])
+    for (const command of ['apply', '--diff', 'apply', 'delete --yes'])
       expect((await quorate(`${command} -f - --project default`, { input })).err).toContain(
         '<stdin>:4:24: metadata.project must match --project default, but is production',
       );
@@ -154,14 +154,15 @@ describe('manifest commands', () => {
     });
     const newEnv = { QUORATE_SECRET_URL: 'https://example.com/hunter3' };
     expect((await quorate('diff -f -', { input, env: newEnv })).out).toBe('No changes to 2 resources.\n');
-    expect(await outputOf('audit list --all -o json')).toContain('alerts.putChannel');
+    expect(await outputOf('cluster audit list --all -o json')).toContain('alerts.putChannel');
   });
 
   it('gives an operator the same plan for a correct and an incorrect secret', async () => {
     await outputOf('apply -f -', CHANNEL);
     const created = await host.call('mutation', 'access.tokens.create', { name: 'operator', role: 'operator' });
     const args = [
-      'diff',
+      'apply',
+      '--diff',
       '-f',
       '-',
       '--endpoint',
@@ -229,8 +230,8 @@ describe('manifest commands', () => {
     expect(await outputOf('export --set storage')).toBe(await outputOf('export pool fast'));
     for (const get of [
       'export',
-      'pool get fast',
-      'pool get local',
+      'storage get fast',
+      'storage get local',
       'node get n1',
       'network get default',
       'image get tiny',

@@ -5,8 +5,8 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import type { ActionWrapper, CommandFactory } from './commands/command';
 import { OUTPUT_FORMATS } from './output';
 import { applyConventions } from './usage/conventions';
+import { flattenWithForms } from './usage/forms';
 import { HELP_LAYOUT, helpFooter } from './usage/help';
-import { flattenCommands } from './usage/tree';
 
 type CommandLoader = () => Promise<CommandFactory>;
 
@@ -19,76 +19,46 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandLoader>>>> 
     status: async () => (await import('./commands/status')).statusCommand,
     login: async () => (await import('./commands/login')).loginCommand,
     logout: async () => (await import('./commands/logout')).logoutCommand,
-    whoami: async () => (await import('./commands/whoami')).whoamiCommand,
     config: async () => (await import('./commands/config')).configCommand,
   },
-  'Compute:': {
+  'VMs:': {
     vm: async () => (await import('./commands/vm')).vmCommand,
-    node: async () => (await import('./commands/node')).nodeCommand,
-    ha: async () => (await import('./commands/ha')).haCommand,
+    backup: async () => (await import('./commands/vm-backup')).vmBackupCommand,
+    restore: async () => (await import('./commands/vm-backup')).vmRestoreCommand,
+    ssh: async () => (await import('./commands/ssh')).sshCommand,
     image: async () => (await import('./commands/image')).imageCommand,
-    pool: async () => (await import('./commands/pool')).poolCommand,
-    storage: async () => (await import('./commands/storage')).storageCommand,
-    device: async () => (await import('./commands/device')).deviceCommand,
+  },
+  'Infrastructure:': {
+    host: async () => (await import('./commands/host')).hostCommand,
+    node: async () => (await import('./commands/node')).nodeCommand,
+    storage: async () => (await import('./commands/pool')).storageCommand,
     network: async () => (await import('./commands/network')).networkCommand,
-    'security-group': async () => (await import('./commands/security-group')).securityGroupCommand,
-    project: async () => (await import('./commands/project')).projectCommand,
-    'load-balancer': async () => (await import('./commands/load-balancer')).loadBalancerCommand,
-    'ssh-key': async () => (await import('./commands/ssh-key')).sshKeyCommand,
+    cluster: async () => (await import('./commands/cluster')).clusterCommand,
+    settings: async () => (await import('./commands/settings')).settingsCommand,
   },
   'Manifests:': {
     apply: async () => (await import('./commands/manifest')).applyCommand,
-    diff: async () => (await import('./commands/manifest')).diffCommand,
     delete: async () => (await import('./commands/manifest')).deleteCommand,
     export: async () => (await import('./commands/manifest-export')).exportCommand,
-    schema: async () => (await import('./commands/manifest-export')).schemaCommand,
   },
-  'Access to VMs:': {
-    ssh: async () => (await import('./commands/ssh')).sshCommand,
-    'ssh-config': async () => (await import('./commands/ssh')).sshConfigCommand,
-    'port-forward': async () => (await import('./commands/port-forward')).portForwardCommand,
-    inventory: async () => (await import('./commands/inventory')).inventoryCommand,
-  },
-  'Cluster:': {
-    cluster: async () => (await import('./commands/cluster')).clusterCommand,
+  'Activity:': {
+    incident: async () => (await import('./commands/incident')).incidentCommand,
     task: async () => (await import('./commands/task')).taskCommand,
-    host: async () => (await import('./commands/host')).hostCommand,
-    settings: async () => (await import('./commands/settings')).settingsCommand,
-    certificate: async () => (await import('./commands/certificate')).certificateCommand,
-    ca: async () => (await import('./commands/ca')).caCommand,
-    'cluster-key': async () => (await import('./commands/cluster-key')).clusterKeyCommand,
-  },
-  'Backup and recovery:': {
-    backup: async () => (await import('./commands/backup')).backupCommand,
-    restore: async () => (await import('./commands/restore')).restoreCommand,
-    recover: async () => (await import('./commands/recover')).recoverCommand,
-    'recovery-kit': async () => (await import('./commands/recovery-kit')).recoveryKitCommand,
-    site: async () => (await import('./commands/site')).siteCommand,
+    alert: async () => (await import('./commands/alert')).alertCommand,
   },
   'Jobs and data:': {
     job: async () => (await import('./commands/job')).jobCommand,
-    queue: async () => (await import('./commands/queue')).queueCommand,
-    schedule: async () => (await import('./commands/schedule')).scheduleCommand,
-    worker: async () => (await import('./commands/worker')).workerCommand,
     kv: async () => (await import('./commands/kv')).kvCommand,
     file: async () => (await import('./commands/file')).fileCommand,
   },
-  'Monitoring:': {
-    incident: async () => (await import('./commands/incident')).incidentCommand,
-    alert: async () => (await import('./commands/alert')).alertCommand,
-    metrics: async () => (await import('./commands/metrics')).metricsCommand,
-    audit: async () => (await import('./commands/audit')).auditCommand,
-    debug: async () => (await import('./commands/debug')).debugCommand,
-  },
-  'Access control:': {
+  'Access:': {
+    project: async () => (await import('./commands/project')).projectCommand,
     user: async () => (await import('./commands/user')).userCommand,
-    session: async () => (await import('./commands/session')).sessionCommand,
     token: async () => (await import('./commands/token')).tokenCommand,
     account: async () => (await import('./commands/account')).accountCommand,
   },
   'Other commands:': {
     completion: async () => (await import('./commands/completion')).completionCommand,
-    version: async () => (await import('./commands/version')).versionCommand,
   },
 };
 const COMMAND_NAMES = Object.values(GROUPS).flatMap((group) => Object.keys(group));
@@ -130,7 +100,7 @@ export const createProgram = async (
   applyConventions(program);
   // A global option may be repeated, so that the command line can override a shell alias.
   const isGlobal = ({ long }: Option): boolean => program.options.some((option) => option.long === long);
-  for (const command of flattenCommands(program)) {
+  for (const command of flattenWithForms(program)) {
     command
       .exitOverride()
       .configureOutput({ writeOut: write.out, writeErr: () => undefined })
@@ -141,7 +111,10 @@ export const createProgram = async (
     for (const option of command.options)
       if (takesSingleValue(option) && !isGlobal(option)) option.argParser(createSingleValueParser(option));
   }
-  return program;
+  // The main help fits on a screen, so `help environment` lists the connection options instead.
+  const visibleOptions = ({ options }: Command) =>
+    options.filter((option) => !CONNECTION_OPTIONS.some(([flags]) => flags === option.flags));
+  return program.configureHelp({ ...HELP_LAYOUT, visibleOptions });
 };
 
 const takesSingleValue = ({ variadic, required, optional }: Option): boolean => !variadic && (required || optional);
@@ -157,15 +130,28 @@ const createSingleValueParser =
     return parseArg === undefined ? value : parseArg(value, previous);
   };
 
+const CONNECTION_OPTIONS = [
+  ['--endpoint <urls>', 'comma-separated API URLs of hosts (https://HOST:8080), tried in order'],
+  ['--token <token>', 'API token; prefer --token-file, because other users can see command lines'],
+  ['--token-file <file>', 'file that contains the API token'],
+  ['--socket <path>', 'admin socket of the local quorated (default: that of the installed service)'],
+  ['--ca-file <file>', 'PEM file with the CA certificate used to verify the endpoints'],
+  ['--ca-fingerprint <sha256:…>', 'fingerprint of the cluster CA, used to verify the endpoints'],
+] as const;
+
 const EXAMPLES = `
 Examples:
-  quorate login --endpoint https://10.0.0.10:8080,https://10.0.0.11:8080 --ca-fingerprint sha256:…
-  quorate status
-  quorate vm create web --image tiny --cpus 2 --memory 1G
-  quorate vm list -o wide
+  quorate login --endpoint https://10.0.0.10:8080 --ca-fingerprint sha256:…
+  quorate vm create web --image debian/13 --cpus 2 --memory 2G
+  quorate vm stop --selector env=test
 
-On a replica, root can run commands without signing in. These commands use the local admin socket.
-Run "quorate COMMAND --help" for help with a command.
+On a control plane host, root can run commands without signing in.
+Run "quorate COMMAND --help" for help with a command, and "quorate help environment" for
+the connection options, the environment variables and the exit statuses.`;
+
+/** The text of `quorate help environment`. */
+export const ENVIRONMENT_HELP = `Connection options:
+${CONNECTION_OPTIONS.map(([flags, description]) => `  ${flags.padEnd(29)}${description}`).join('\n')}
 
 Environment variables:
   QUORATE_ENDPOINTS       default for --endpoint
@@ -178,7 +164,7 @@ Options override environment variables, and environment variables override the c
 
 Exit status:
   0    success
-  1    "quorate diff" found changes
+  1    "quorate apply --diff" found changes
   10   the job that the command waited for failed
   11   the job that the command waited for was canceled
   12   the job that the command waited for was quarantined
@@ -191,23 +177,12 @@ Exit status:
   77   not signed in, or permission denied
   130  interrupted`;
 
-const withGlobalOptions = (command: Command): Command =>
+const withGlobalOptions = (command: Command): Command => {
   command
-    .addOption(
-      new Option('-o, --output <format>', 'output format; "wide" adds columns to tables').choices(OUTPUT_FORMATS),
-    )
-    .option('--json', 'print results and errors as JSON (same as --output json)')
-    .option('--endpoint <urls>', 'comma-separated API URLs of replicas (https://HOST:8080), tried in order')
-    .option('--token <token>', 'API token; prefer --token-file, because other local users can see command lines')
-    .option('--token-file <file>', 'file that contains the API token')
-    .option(
-      '--socket <path>',
-      'path of the admin socket of a local replica (default: the socket of the installed replica)',
-    )
-    .option('--ca-file <file>', 'PEM file with the CA certificate used to verify the endpoints')
-    .option('--ca-fingerprint <sha256:…>', 'fingerprint of the cluster CA, used to verify the endpoints')
-    .option(
-      '--project <name>',
-      'project in which names resolve and to which lists are limited (see "quorate project use")',
-    )
-    .option('--context <name>', 'context to use instead of the current context (see "quorate config list")');
+    .addOption(new Option('-o, --output <format>', 'output format; "wide" adds details').choices(OUTPUT_FORMATS))
+    .option('--json', 'same as --output json')
+    .option('--project <name>', 'project in which names resolve')
+    .option('--context <name>', 'saved connection to use');
+  for (const [flags, description] of CONNECTION_OPTIONS) command.option(flags, description);
+  return command;
+};

@@ -38,7 +38,7 @@ const readUsed = async () => (await readJson('project get shop')).status.used;
 const expectRejected = async (message: string, lines: readonly string[]): Promise<void> => {
   for (const line of lines) expect.soft((await quorate(line)).err.replace(/\s+/g, ' '), line).toContain(message);
 };
-const backUp = async (): Promise<string> => (await readJson('vm backup create web.shop --node n1 --no-verify')).id;
+const backUp = async (): Promise<string> => (await readJson('backup create web.shop --node n1 --no-verify')).id;
 const listPoolFiles = () => readdirSync(join(replica.poolsDir, 'team'));
 const writeFile = (name: string, content: string | Buffer): string => {
   writeFileSync(join(replica.dataDir, name), content);
@@ -55,7 +55,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     );
     headers = { authorization: `Bearer ${token.plaintext}` };
     mkdirSync(join(replica.poolsDir, 'team'));
-    await run(`pool create team --node n1 --path ${join(replica.poolsDir, 'team')}`);
+    await run(`storage create team --node n1 --path ${join(replica.poolsDir, 'team')}`);
   }, 100_000);
   afterAll(async () => {
     if (replica) killQemusUnder(replica.dataDir);
@@ -66,9 +66,9 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     await expectRejected('project shop does not exist', [
       `vm create web.shop ${TINY}`,
       'network create back.shop',
-      'security-group create db.shop --all-vms --inbound none',
-      'load-balancer create www.shop --port 80 --selector app=web',
-      'vm backup policy create nightly.shop --selector app=web --cron "0 3 * * *" --node n1',
+      'network security-group create db.shop --all-vms --inbound none',
+      'network load-balancer create www.shop --port 80 --selector app=web',
+      'backup policy create nightly.shop --selector app=web --cron "0 3 * * *" --node n1',
       `image create base@shop --url https://example.com/base.img --sha256 ${'a'.repeat(64)}`,
     ]);
     expect(await run('project create shop')).toMatch(/pools +local\nBridge networks +none\n.*\nPublished ports +none/);
@@ -92,10 +92,10 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
       `vm create db.shop ${TINY} --data-disk 1M,local`,
       'vm disk create web.shop 1M --pool local',
       'vm migrate web.shop --pool local',
-      'vm backup create web.shop --node n1 --pool local',
-      `vm backup copy ${backupId} --node n1 --pool local`,
-      `vm backup restore ${backupId} --name db.shop --pool local`,
-      'vm backup policy create nightly.shop --selector app=web --cron "0 3 * * *" --node n1 --pool local',
+      'backup create web.shop --node n1 --pool local',
+      `backup copy ${backupId} --node n1 --pool local`,
+      `restore ${backupId} --name db.shop --pool local`,
+      'backup policy create nightly.shop --selector app=web --cron "0 3 * * *" --node n1 --pool local',
       `image create base@shop --url https://example.com/base.img --sha256 ${'a'.repeat(64)} --pool local`,
     ]);
   });
@@ -109,13 +109,13 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
 
   it('keeps the options of a load balancer until they are turned off', async () => {
     const check = '--check-path /primary --check-port 8008 --check-tls on --close-connections on';
-    await run(`load-balancer create sql.shop --port 5432 --selector app=sql ${check}`);
-    expect(await run('load-balancer set sql.shop --proxy-protocol on')).toMatch(
+    await run(`network load-balancer create sql.shop --port 5432 --selector app=sql ${check}`);
+    expect(await run('network load-balancer set sql.shop --proxy-protocol on')).toMatch(
       /HTTPS GET \/primary on port 8008 every 2 s, closes connections on failure\nPROXY protocol +v2/,
     );
-    const { spec } = await readJson('load-balancer set sql.shop --check-port none --check-tls off');
+    const { spec } = await readJson('network load-balancer set sql.shop --check-port none --check-tls off');
     expect(spec.healthCheck).toEqual({ httpPath: '/primary', intervalSeconds: 2, closeConnections: true });
-    await run('load-balancer delete sql.shop --yes');
+    await run('network load-balancer delete sql.shop --yes');
   });
 
   it('publishes only its ports', async () => {
@@ -129,7 +129,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     await expectRejected('not allowed to publish port 23458', [
       `vm create mail.shop ${TINY} --forward 23458:25`,
       'vm set db.shop --forward 23458:25',
-      'load-balancer create www.shop --port 80 --selector app=web --publish 23458',
+      'network load-balancer create www.shop --port 80 --selector app=web --publish 23458',
     ]);
     for (const name of ['db', 'app']) await run(`vm delete ${name}.shop --yes`);
   });
@@ -148,8 +148,8 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
       'vm clone web.shop db.shop',
       'vm resize web.shop 4M',
       'vm disk create web.shop 2M',
-      `vm backup restore ${backupId} --name db.shop`,
-      `vm backup restore ${backupId} --in-place --yes`,
+      `restore ${backupId} --name db.shop`,
+      `restore ${backupId} --in-place --yes`,
       `image create base@shop --file ${image} --format raw`,
     ]);
     expect(listPoolFiles()).toEqual(files);
@@ -160,7 +160,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     expect.soft(metrics).toContain('quorate_project_budget_limit{project="shop",budget="resourcesPerKind"} 25');
 
     await run('project set shop --disk 16M');
-    await run(`vm backup restore ${backupId} --in-place --yes --copy-first`);
+    await run(`restore ${backupId} --in-place --yes --copy-first`);
     await run('vm resize web.shop 4M');
     await run('vm disk create web.shop 2M');
     await run(`image create base@shop --file ${image} --format raw`);
@@ -208,7 +208,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     await expectRejected('VM_PROTECTED', [
       'vm delete web.shop',
       'vm disk delete web.shop 1 --yes',
-      `vm backup restore ${backupId} --in-place --yes`,
+      `restore ${backupId} --in-place --yes`,
     ]);
     await expect(mutate('vms.delete', { name: 'web.shop', confirm: 'web.shop' })).rejects.toThrow('VM_PROTECTED');
     await run('vm set web.shop --no-deletion-protection');
@@ -218,7 +218,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     await run('project set shop --backup-retention-days 0');
     const unlockedId = await backUp();
     await run('vm delete web.shop --yes');
-    expect(await run(`vm backup show ${backupId}`)).toContain('Retained until');
+    expect(await run(`backup show ${backupId}`)).toContain('Retained until');
     const deleteAsOperator = async (id: string) =>
       (
         await fetch(`http://${ADDRESS}:8080/v1/vm-backups/${id}?confirm=web.shop`, { method: 'DELETE', headers })
@@ -226,7 +226,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     expect(await deleteAsOperator(backupId)).toContain('BACKUP_RETAINED');
     await run(`job wait ${JSON.parse(await deleteAsOperator(unlockedId)).jobId}`);
     const job = { kind: 'vm.backup-delete', payload: { id: backupId } };
-    await expect(mutate('jobs.enqueue', job)).rejects.toThrow('quorate vm backup delete');
+    await expect(mutate('jobs.enqueue', job)).rejects.toThrow('quorate backup delete');
   });
 
   it("cannot use up the cluster's limit on security groups", async () => {
@@ -243,20 +243,20 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
 
   it('is deleted only without resources and backups', async () => {
     await expectRejected(`still contains VM backups (${backupId})`, ['project delete shop --yes']);
-    expect(await run(`vm backup delete ${backupId} --yes`)).toContain('It can be undeleted until');
+    expect(await run(`backup delete ${backupId} --yes`)).toContain('It can be undeleted until');
     await expectRejected('deleted VM backups in their recovery period', ['project delete shop --yes']);
-    const { backups: deleted } = await readJson('vm backup list --deleted');
+    const { backups: deleted } = await readJson('backup list --deleted');
     const { recoverableUntil } = deleted.find(({ id }: { id: string }) => id === backupId);
     await expectRejected(`The last period ends at ${recoverableUntil}.`, ['project delete shop --yes']);
-    await run(`vm backup undelete ${backupId}`);
-    await run(`vm backup delete ${backupId} --yes`);
+    await run(`backup delete --undo ${backupId}`);
+    await run(`backup delete ${backupId} --yes`);
     const purgeOverNetwork = await fetch(`http://${ADDRESS}:8080/trpc/vmBackups.purge`, {
       method: 'POST',
       headers: { ...headers, 'content-type': 'application/json' },
       body: JSON.stringify({ id: backupId }),
     });
     expect(await purgeOverNetwork.text()).toContain('only on the admin socket');
-    for (const { id } of (await readJson('vm backup list --deleted')).backups) await mutate('vmBackups.purge', { id });
+    for (const { id } of (await readJson('backup list --deleted')).backups) await mutate('vmBackups.purge', { id });
     await run('project delete shop --yes');
     await expectRejected('cannot be deleted', ['project delete default --yes']);
     expect(new Set(await listEventTypes('shop'))).toEqual(

@@ -72,7 +72,7 @@ describe.skipIf(installedQemu === null)('a developer', () => {
       'vm show web',
       'vm logs web',
       'vm label web app=shop',
-      'vm poweroff web --yes',
+      'vm stop --force web --yes',
       'vm set web --memory 32M',
       'vm wait web',
       'vm snapshot create web first',
@@ -83,7 +83,7 @@ describe.skipIf(installedQemu === null)('a developer', () => {
       'vm start web',
       'network list',
       'network show default',
-      'pool list',
+      'storage list',
       createImage,
     ];
     for (const line of commands) {
@@ -97,14 +97,14 @@ describe.skipIf(installedQemu === null)('a developer', () => {
   it.skipIf(installedRestic === null)(
     'follows the jobs of a backup',
     async () => {
-      const { id } = JSON.parse(await developer('vm backup create web --node n1 --no-verify --json'));
-      await developer(`vm backup restore ${id} --name restored --copy-first`);
+      const { id } = JSON.parse(await developer('backup create web --node n1 --no-verify --json'));
+      await developer(`restore ${id} --name restored --copy-first`);
       const path = join(quorated.directory, 'second');
       await mkdir(path);
-      await admin(`pool create second --node n1 --path ${path}`);
+      await admin(`storage create second --node n1 --path ${path}`);
       await admin('project set shop --pools all');
-      await developer(`vm backup copy ${id} --node n1 --pool second`);
-      await admin(`vm backup delete ${id} --yes`);
+      await developer(`backup copy ${id} --node n1 --pool second`);
+      await admin(`backup delete ${id} --yes`);
       expect(await developer('job list --all')).toContain('vm.backup-delete');
     },
     120_000,
@@ -169,7 +169,7 @@ describe.skipIf(installedQemu === null)('a developer', () => {
     expect(await developer('vm list --project shop', { env })).not.toContain('payroll');
     expect(await developer('__complete projects')).toBe('blog\nshop\n');
     expect(await developer('__complete vms --project blog')).toBe('payroll.blog\n');
-    expect((await runAsDeveloper('vm poweroff payroll.blog --yes')).status).toBe(77);
+    expect((await runAsDeveloper('vm stop --force payroll.blog --yes')).status).toBe(77);
   });
 
   it('streams only events of the project, and loses the stream, the console and the token with the role', async () => {
@@ -187,17 +187,17 @@ describe.skipIf(installedQemu === null)('a developer', () => {
     expect(await stream).toMatch(/web\.shop.*latest\.shop/s);
     expect(await stream).not.toContain('payroll');
     expect((await request('/v1/vms/web.shop')).status).toBe(403);
-    expect(await admin('audit list --action access.projectMembers.revoke --json')).toContain('linus');
+    expect(await admin('cluster audit list --action access.projectMembers.revoke --json')).toContain('linus');
   });
 
   it('has no role in a new project with the name of a deleted project', async () => {
     await admin('project grant blog --group writers --role developer');
     await admin('token create deploy --project-role blog=viewer');
-    expect(await admin('project members blog')).toMatch(/user +linus.*group +writers.*token .*deploy/s);
+    expect(await admin('project show --members blog')).toMatch(/user +linus.*group +writers.*token .*deploy/s);
     await admin('project delete blog --yes');
-    expect(await developer('whoami')).not.toContain('blog');
+    expect(await developer('account show')).not.toContain('blog');
     await admin('project create blog');
-    expect(await admin('project members blog')).toContain('has no members');
+    expect(await admin('project show --members blog')).toContain('has no members');
     await developer('logout');
   });
 });

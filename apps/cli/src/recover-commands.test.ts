@@ -1,4 +1,4 @@
-// Tests `quorate recover` (quorum recovery) against the daemon's admin socket with a fake recovery service.
+// Tests `quorate cluster recover` (quorum recovery) against the daemon's admin socket with a fake recovery service.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -58,7 +58,7 @@ const completedStatus = recoveryStatus({
   recovery: recovered(),
 });
 
-describe('quorate recover report and plan', () => {
+describe('quorate cluster recover status --report and plan', () => {
   it('show the surviving replicas, their Raft log positions, and the possible data loss', async () => {
     const report = await recover(['report']);
     expect(report.out).toMatch(/n1 +this replica +4 +1211 +2026-/);
@@ -89,10 +89,10 @@ describe('quorate recover report and plan', () => {
   });
 });
 
-describe('quorate recover status', () => {
+describe('quorate cluster recover status', () => {
   it('shows whether a recovery is possible and the state of the latest recovery', async () => {
     expect((await recover(['status'])).out).toMatch(
-      /lost for 45 s[\s\S]+yes: quorate recover plan[\s\S]+No recovery has been run/,
+      /lost for 45 s[\s\S]+yes: quorate cluster recover apply --dry-run[\s\S]+No recovery has been run/,
     );
     statuses = [completedStatus];
     const { out } = await recover(['status']);
@@ -101,7 +101,7 @@ describe('quorate recover status', () => {
   });
 });
 
-describe('quorate recover apply', () => {
+describe('quorate cluster recover apply', () => {
   it('shows the plan, accepts --confirm, and follows the recovery through the restart', async () => {
     const inProgress = recoveryStatus({ recovery: recovered({ outcome: 'open', phase: 'started' }) });
     statuses = [inProgress, new AppError('STARTING', { message: 'it starts' }), completedStatus];

@@ -1,4 +1,4 @@
-// Tests `quorate recovery-kit` against the daemon's API with fake services.
+// Tests `quorate cluster recovery-kit` against the daemon's API with fake services.
 
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -37,7 +37,7 @@ const quorate = (args: readonly string[], options?: CommandOptions) =>
 const kitRequests = () => fake.calls.filter(({ name }) => name === 'recoveryKit').map(({ args }) => args[0]);
 const listFiles = async () => (await readdir(directory)).filter((name) => name !== 's').sort();
 
-describe('quorate recovery-kit create', () => {
+describe('quorate cluster recovery-kit create', () => {
   it('prompts for the passphrase twice and writes the kit to a new private file', async () => {
     const { status, out, questions } = await quorate(['create', '--to', file], { answer: PASSPHRASE });
     expect([status, questions]).toEqual([0, ['Passphrase for the new recovery kit: ', 'Retype passphrase: ']]);
@@ -110,7 +110,7 @@ describe('quorate recovery-kit create', () => {
   });
 });
 
-describe('quorate recovery-kit show', () => {
+describe('quorate cluster recovery-kit show', () => {
   it('shows the latest kit and whether it is outdated', async () => {
     expect((await quorate(['show'])).out).toMatch(/^No recovery kit has been created/);
     const last = {

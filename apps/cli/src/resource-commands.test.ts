@@ -44,7 +44,7 @@ const executeDerived: typeof runQuorate = async (args, deps) => {
   }
 };
 
-const CREATE = 'load-balancer create shop --port 80 --selector app=web';
+const CREATE = 'network load-balancer create shop --port 80 --selector app=web';
 
 const connect = async (execute = executeDerived) => {
   const { service } = createFakeResources(loadBalancerKind, {
@@ -70,26 +70,28 @@ const connect = async (execute = executeDerived) => {
 describe('the derived commands', () => {
   it('create, list, show and delete a resource', async () => {
     const { quorate, outputOf } = await connect();
-    expect(await outputOf('load-balancer list')).toBe('No load balancers found.\n');
+    expect(await outputOf('network load-balancer list')).toBe('No load balancers found.\n');
     expect(await outputOf(`${CREATE} --label env=prod --yes`)).toMatch(/^Created load balancer shop\.\nName +shop\n/);
-    expect(await outputOf('load-balancer list -A -l env=prod')).toMatch(
+    expect(await outputOf('network load-balancer list -A -l env=prod')).toMatch(
       /^NAME +NETWORK +PORT +SELECTOR +ADDRESS +STATE +LABELS\nshop +default +80 +app=web +10\S+ +pending +env=prod\n$/,
     );
-    expect(await outputOf('load-balancer list -l env=test')).toContain('No results match the selector');
-    expect(await outputOf('load-balancer show shop')).toMatch(
+    expect(await outputOf('network load-balancer list -l env=test')).toContain('No results match the selector');
+    expect(await outputOf('network load-balancer show shop')).toMatch(
       /Labels +env=prod\n.*Health check +\{.*Endpoints +a, b\n/s,
     );
-    expect((await quorate('load-balancer delete shop')).err).toContain('CONFIRMATION_REQUIRED');
-    expect(await outputOf('load-balancer delete shop --yes')).toBe('Deleted load balancer shop.\n');
-    expect((await quorate('load-balancer show shop')).err).toContain('NOT_FOUND');
+    expect((await quorate('network load-balancer delete shop')).err).toContain('CONFIRMATION_REQUIRED');
+    expect(await outputOf('network load-balancer delete shop --yes')).toBe('Deleted load balancer shop.\n');
+    expect((await quorate('network load-balancer show shop')).err).toContain('NOT_FOUND');
   });
 
   it('change only the fields and the labels that the options name', async () => {
     const { outputOf, jsonOf } = await connect();
     await outputOf(`${CREATE} --published {"port":30080} --label env=prod --label team=web --description Shop`);
-    await outputOf('load-balancer label shop tier=gold');
-    expect((await jsonOf('load-balancer set shop --target-port 8080')).spec.published).toMatchObject({ port: 30_080 });
-    const { metadata, spec } = await jsonOf('load-balancer set shop --published none --label env-');
+    await outputOf('network load-balancer set shop --label tier=gold');
+    expect((await jsonOf('network load-balancer set shop --target-port 8080')).spec.published).toMatchObject({
+      port: 30_080,
+    });
+    const { metadata, spec } = await jsonOf('network load-balancer set shop --published none --label env-');
     expect(spec).toMatchObject({ port: 80, selector: 'app=web', targetPort: 8_080, published: null });
     expect([metadata.labels, metadata.description]).toEqual([{ team: 'web', tier: 'gold' }, 'Shop']);
   });
@@ -97,7 +99,7 @@ describe('the derived commands', () => {
   it('remove an optional field with --unset', async () => {
     const { jsonOf } = await connect();
     expect((await jsonOf(`${CREATE} --target-port 8080`)).spec.targetPort).toBe(8080);
-    expect((await jsonOf('load-balancer set shop --unset target-port')).spec).not.toHaveProperty('targetPort');
+    expect((await jsonOf('network load-balancer set shop --unset target-port')).spec).not.toHaveProperty('targetPort');
   });
 
   it('set a boolean with --NAME and --no-NAME', async () => {
@@ -113,16 +115,18 @@ describe('the derived commands', () => {
   it('do not overwrite a concurrent change', async () => {
     const { quorate, outputOf, jsonOf, loadBalancers } = await connect();
     const outdated = await jsonOf(CREATE);
-    await outputOf('load-balancer set shop --port 81');
+    await outputOf('network load-balancer set shop --port 81');
     loadBalancers.get.mockResolvedValueOnce(outdated);
-    expect((await quorate('load-balancer set shop --target-port 8080')).err).toContain('changed by another request');
+    expect((await quorate('network load-balancer set shop --target-port 8080')).err).toContain(
+      'changed by another request',
+    );
   });
 
   it.each([
-    ['create shop --selector app=web', 'load-balancer create: port is required'],
+    ['create shop --selector app=web', 'network load-balancer create: port is required'],
     ['create shop --selector app=web --port eighty', 'port must be a number'],
     ['create shop --selector app=web --port 80 --published {', 'published must be an object'],
-    ['create Shop --selector app=web --port 80', 'load-balancer create: name: the name must be'],
+    ['create Shop --selector app=web --port 80', 'network load-balancer create: name: the name must be'],
     ['set shop', 'no change was specified'],
   ])('reject "%s"', async (line, message) => {
     const { err } = await runCommand(['load-balancer', ...line.split(' ')], { execute: executeDerived });
@@ -134,7 +138,9 @@ describe('the derived commands', () => {
     const group = defineResourceCommand(loadBalancerKind)(() => async () => undefined);
     const writeOut = vi.fn();
     findSubcommand(group, 'create')?.configureOutput({ writeOut }).outputHelp();
-    expect(writeOut.mock.calls.join()).toContain("quorate load-balancer create shop --port 80 --selector 'app=web'\n");
+    expect(writeOut.mock.calls.join()).toContain(
+      "quorate network load-balancer create shop --port 80 --selector 'app=web'\n",
+    );
     const { argument } = describeTree(group).find(({ path }) => path === 'set') ?? {};
     expect(argument).toEqual({ kind: 'listed', list: 'load-balancers' });
   });
@@ -161,12 +167,15 @@ describe('JSON and YAML output', () => {
 
   it('has the volumes of a pool and the nodes of a network in commands of their own', async () => {
     const { outputOf, jsonOf } = await connect(runQuorate);
-    expect(await jsonOf('pool volumes local')).toMatchObject({ volumes: expect.any(Array), isComplete: true });
-    expect(await outputOf('pool show local')).toMatch(
+    expect(await jsonOf('storage show --volumes local')).toMatchObject({
+      volumes: expect.any(Array),
+      isComplete: true,
+    });
+    expect(await outputOf('storage show local')).toMatch(
       /NODE +DISKS +SNAPSHOTS +IMAGES +BACKUPS +OTHER +FREE\nquorate-0 .* 80\.0 GiB +120 GiB\n.*Forecast for quorate-0/s,
     );
-    expect(await outputOf('pool show local')).toContain(`\n\n${await outputOf('pool volumes local')}`);
-    expect(await jsonOf('network topology default')).toMatchObject({ nodes: expect.any(Array) });
-    expect(await outputOf('network show default')).toBe(await outputOf('network topology default'));
+    expect(await outputOf('storage show local')).toContain(`\n\n${await outputOf('storage show --volumes local')}`);
+    expect(await jsonOf('network show --topology default')).toMatchObject({ nodes: expect.any(Array) });
+    expect(await outputOf('network show default')).toBe(await outputOf('network show --topology default'));
   });
 });

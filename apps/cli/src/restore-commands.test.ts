@@ -1,4 +1,4 @@
-// Tests `quorate restore` against the daemon's admin socket with fake services.
+// Tests `quorate cluster restore` against the daemon's admin socket with fake services.
 
 import { lostStateReview, RESTORE_ID, restoreStatus } from '@quorate/daemon/api/testing/fake-restore';
 import { expect, it } from 'vitest';
@@ -7,7 +7,7 @@ import type { CommandOptions } from './testing/run-command';
 
 const daemon = useFakeDaemon();
 
-it('"quorate restore undo" requires the restore ID as confirmation and follows the undo until it finishes', async () => {
+it('"quorate cluster restore undo" requires the restore ID as confirmation and follows the undo until it finishes', async () => {
   const id = 'ffeeddccbbaa0011';
   const replicas = [{ name: 'n1', isReachable: true, phase: 'done' as const }];
   daemon.fake = {
@@ -17,7 +17,7 @@ it('"quorate restore undo" requires the restore ID as confirmation and follows t
       status: async () => ({ restore: restoreStatus({ kind: 'undo', replicas }), refused: null, review: null }),
     },
   };
-  const undo = (options?: CommandOptions) => daemon.run(['restore', 'undo', id], options);
+  const undo = (options?: CommandOptions) => daemon.run(['cluster', 'restore', 'undo', id], options);
   const undoRequests = () => daemon.fake.calls.filter(({ name }) => name === 'restoreUndo').map(({ args }) => args[0]);
   expect((await undo()).err).toContain('CONFIRMATION_REQUIRED');
   expect(undoRequests()).toEqual([]);
@@ -27,7 +27,7 @@ it('"quorate restore undo" requires the restore ID as confirmation and follows t
   expect(out).toContain('compute/networks/lab: differs from the backup [DECIDE]\n    rules.deny is');
 });
 
-it('"quorate restore accept" shows the pending changes and requires the ID as confirmation', async () => {
+it('"quorate cluster restore accept" shows the pending changes and requires the ID as confirmation', async () => {
   const review = lostStateReview();
   daemon.fake = {
     ...daemon.fake,
@@ -35,7 +35,7 @@ it('"quorate restore accept" shows the pending changes and requires the ID as co
   };
   const run = (verb: string, options?: CommandOptions) => daemon.run(['restore', verb], options);
   const acceptances = () => daemon.fake.calls.filter(({ name }) => name === 'restoreAccept').map(({ args }) => args[0]);
-  expect((await run('status')).out).toMatch(/The state after the backup is lost.*quorate restore accept/s);
+  expect((await run('status')).out).toMatch(/The state after the backup is lost.*quorate cluster restore accept/s);
   expect([(await run('accept')).err, acceptances()]).toEqual([expect.stringContaining('CONFIRMATION_REQUIRED'), []]);
   const { status, out } = await run('accept', { answer: review.id });
   expect([status, acceptances()]).toEqual([0, [review.id]]);

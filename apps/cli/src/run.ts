@@ -2,14 +2,16 @@
  * Runs a command line. Everything except the parser is imported on demand, so that a command loads only the code that
  * it needs.
  */
+
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Command, CommanderError } from 'commander';
 import type { ActionWrapper } from './commands/command';
 import { getOutputFormat } from './output';
-import { createProgram, findNeededCommands } from './program';
+import { createProgram, ENVIRONMENT_HELP, findNeededCommands } from './program';
 import type { GlobalOptions, SessionDeps } from './session';
 import { COMPLETE_COMMAND } from './usage/conventions';
+import { selectForm } from './usage/forms';
 import { descend, findSubcommand } from './usage/tree';
 import { usageError } from './usage/usage-error';
 
@@ -24,16 +26,23 @@ export const runQuorate = async (args: readonly string[], deps: SessionDeps): Pr
     await printCandidates(args, deps);
     return 0;
   }
+  if (args.join(' ') === 'help environment') {
+    deps.terminal.out(`${ENVIRONMENT_HELP}\n`);
+    return 0;
+  }
   const program = await createProgram(createActionWrapper(deps), deps.terminal, findNeededCommands(args));
+  let parser = program;
   try {
-    const finished = program.parseAsync([...args], { from: 'user' });
+    const selected = selectForm(program, args);
+    parser = selected.parser;
+    const finished = parser.parseAsync([...selected.args], { from: 'user' });
     await Promise.race([finished, deps.stalled?.then(throwStalled) ?? finished]);
     return deps.signal.aborted ? getErrorDefinition('CANCELLED').exit : 0;
   } catch (thrown) {
     if (deps.signal.aborted) return getErrorDefinition('CANCELLED').exit;
     if (thrown instanceof CommanderError && thrown.exitCode === 0) return 0;
     const listArgs = thrown instanceof CommanderError ? asListCommand(thrown, program, args) : null;
-    return listArgs === null ? reportFailure(thrown, { program, args }, deps) : runQuorate(listArgs, deps);
+    return listArgs === null ? reportFailure(thrown, { program, parser, args }, deps) : runQuorate(listArgs, deps);
   }
 };
 
@@ -41,7 +50,7 @@ export const runQuorate = async (args: readonly string[], deps: SessionDeps): Pr
 const throwStalled = (): never => {
   throw new AppError('INTERNAL', {
     message: 'the command stopped before it had finished, because of a bug in the CLI',
-    hint: 'A change may have been applied, so check "quorate audit list". Report the bug with the command line.',
+    hint: 'A change may have been applied, so check "quorate cluster audit list". Report the bug with the command line.',
   });
 };
 
@@ -63,7 +72,7 @@ const createActionWrapper =
 /** Prints what a command or the parser has thrown, and returns the exit status. */
 const reportFailure = async (
   thrown: unknown,
-  { program, args }: { readonly program: Command; readonly args: readonly string[] },
+  { program, parser, args }: { readonly program: Command; readonly parser: Command; readonly args: readonly string[] },
   deps: SessionDeps,
 ): Promise<number> => {
   const { terminal } = deps;
@@ -81,7 +90,7 @@ const reportFailure = async (
   // A suggestion can name any command, so a usage error needs the complete program.
   const error =
     thrown instanceof CommanderError
-      ? usageError(thrown, await createProgram(createActionWrapper(deps), terminal), program.args)
+      ? usageError(thrown, await createProgram(createActionWrapper(deps), terminal), parser)
       : toAppError(thrown);
   const { formatErrorJson, formatErrorText } = await import('./print-error');
   terminal.err(isJson ? formatErrorJson(error) : formatErrorText(error));

@@ -1,4 +1,4 @@
-// Tests `quorate schedule`. `view/schedules.test.ts` covers the states that take time or a fault to reach.
+// Tests `quorate job schedule`. `view/schedules.test.ts` covers the states that take time or a fault to reach.
 
 import { describe, expect, it } from 'vitest';
 import type { CommandOptions } from './testing/run-command';
@@ -9,13 +9,13 @@ const UNKNOWN_URL = 'https://nowhere.example/';
 
 const replica = useSimulatedReplica();
 const quorate = (args: string, options?: CommandOptions) => replica.run(`schedule ${args}`, options);
-const show = async (name: string) => (await replica.runForJson(`schedule show ${name}`)).schedule;
+const show = async (name: string) => (await replica.runForJson(`job schedule show ${name}`)).schedule;
 const setCron = (name: string, cron: string, options = '') =>
-  replica.runForJson(['schedule', 'set', name, '--cron', cron, ...options.split(' ').filter(Boolean)]);
+  replica.runForJson(['job', 'schedule', 'set', name, '--cron', cron, ...options.split(' ').filter(Boolean)]);
 
-describe('quorate schedule list and show', () => {
+describe('quorate job schedule list and show', () => {
   it('print the schedules that exist', async () => {
-    expect((await quorate('list')).out).toMatch(/^No schedules found\. Create one with "quorate schedule set/);
+    expect((await quorate('list')).out).toMatch(/^No schedules found\. Create one with "quorate job schedule set/);
     const { schedule } = await setCron('listed', '0 3 * * *', '--zone Europe/Berlin --kind a.b');
     expect((await quorate('list')).out).toMatch(/^listed +0 3 \* \* \* \(Europe\/Berlin\) +a\.b +(in .*|now) +never$/m);
     expect((await quorate('show listed')).out).toMatch(/state +active.*next runs\n/s);
@@ -24,7 +24,7 @@ describe('quorate schedule list and show', () => {
   });
 });
 
-describe('quorate schedule set', () => {
+describe('quorate job schedule set', () => {
   it('creates a schedule from the options', async () => {
     const changes = await replica.recordChanges(async () => {
       await quorate('set ping --every 5m --kind a.b --payload {"url":"u"} --missed skip --overlap skip');
@@ -94,7 +94,7 @@ describe('quorate schedule set', () => {
   });
 });
 
-describe('quorate schedule pause, resume, run and delete', () => {
+describe('quorate job schedule set --pause, resume, run and delete', () => {
   it('pause, resume and run a schedule, and print its new state', async () => {
     await quorate(`set hook --every 1d --kind http.request --payload {"url":"${UNKNOWN_URL}"} --attempts 1`);
     expect((await quorate('pause hook')).out).toMatch(/^hook {2}every \S+ {2}paused\n$/);

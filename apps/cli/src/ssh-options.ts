@@ -40,7 +40,7 @@ export const buildProxyCommand = async (session: Session, program: readonly stri
       };
   const args = Object.entries(flags).flatMap(([flag, value]) => (value ? [`--${flag}`, value] : []));
   const command = [...program, ...args].map(shellQuote).join(' ').replaceAll('%', '%%');
-  return `${command} port-forward --stdio`;
+  return `${command} vm port-forward --stdio`;
 };
 
 /**

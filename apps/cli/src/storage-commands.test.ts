@@ -148,15 +148,15 @@ describe('quorate storage enable', () => {
     const { storage, requests } = serve();
     const task = daemon.fake.operations.add({ kind: 'storage.add-disks', title: 'Set-up', state: 'running' });
     storage.setStatus({ state: 'incomplete', taskId: task.id });
-    expect((await quorate('storage enable --no-wait')).out).toContain(`quorate task wait ${task.id}`);
+    expect((await quorate('storage enable --no-wait')).out).toContain(`quorate task show --wait ${task.id}`);
     expect(requests).toEqual([]);
   });
 
   it('points to "attach" instead of offering to erase the disks of a detached cluster', async () => {
     const { storage, requests } = serve();
     storage.setStatus({ state: 'detached' });
-    expect((await quorate(`storage enable ${SCRIPTED}`)).err).toContain('quorate storage attach');
-    expect((await quorate('storage attach --pool ssd')).out).toContain('storage pool ssd');
+    expect((await quorate(`storage enable ${SCRIPTED}`)).err).toContain('quorate storage enable --attach');
+    expect((await quorate('storage enable --attach --pool ssd')).out).toContain('storage pool ssd');
     expect(requests).toEqual([]);
   });
 });
@@ -225,15 +225,15 @@ describe('changes of disks and hosts', () => {
     await quorate('storage remove-disk 0', { answer: 'SERIAL-B0' });
     await quorate('storage remove-host quorate-2', { answer: 'quorate-2' });
     expect(await listRemoving()).toEqual(['SERIAL-B0', 'SERIAL-B2']);
-    await quorate('storage keep-disk osd.0');
+    await quorate('storage remove-disk --cancel osd.0');
     expect(await listRemoving()).toEqual(['SERIAL-B2']);
   });
 
   it('restarts a daemon', async () => {
     await serveEnabled();
-    expect((await quorate('storage restart-daemon 1')).err).toContain('osd.NUMBER');
+    expect((await quorate('storage repair --restart-daemon 1')).err).toContain('osd.NUMBER');
     expect((await quorate('storage status')).out).toMatch(/SERIAL-B1 +up .* 2 ms/);
-    await quorate('storage restart-daemon osd.1');
+    await quorate('storage repair --restart-daemon osd.1');
     expect((await quorate('storage status')).out).toMatch(/SERIAL-B1 +down/);
   });
 
@@ -328,7 +328,7 @@ describe('quorate storage move-vms', () => {
 
 it('filters images by their labels, and shows the labels in the details', async () => {
   daemon.fake = fakeServices({ images: fakeImages(true) });
-  await daemon.run(['image', 'label', 'installer', 'os=debian']);
+  await daemon.run(['image', 'set', 'installer', '--label', 'os=debian']);
   expect(JSON.parse((await daemon.run(['image', 'list', '-l', 'os=debian', '--json'])).out).items).toMatchObject([
     { metadata: { name: 'installer' } },
   ]);

@@ -22,7 +22,7 @@ it('lists and shows a stopped operation with its steps and its log, and resumes 
   expect((await quorate(`task show ${id}`)).out).toMatch(
     /\[x\] checking safety\n\[>\] installing updates\n\ndpkg: error\n.*task resume/,
   );
-  expect(await quorate('task wait host.update')).toMatchObject({
+  expect(await quorate('task show --wait host.update')).toMatchObject({
     status: 69,
     err: expect.stringContaining('apt failed'),
   });
@@ -39,16 +39,16 @@ it('keeps waiting while the leader restarts, and fails for an interrupted operat
     return [reads === 1 ? task : { ...task, state: 'interrupted' }];
   };
   daemon.fake = { ...daemon.fake, operations: { ...operations, list } };
-  expect((await quorate(`task wait ${task.id}`)).err).toMatch(
+  expect((await quorate(`task show --wait ${task.id}`)).err).toMatch(
     /^installing updates\n.*OPERATION_FAILED: Update of n1: interrupted/s,
   );
 });
 
 it('cancels the operation that is in the way of a restore only on request', async () => {
   const task = daemon.fake.operations.add({ ...UPDATE, state: 'paused' });
-  await quorate('restore apply quorate-20260606T031500Z.db', { answer: 'n' });
+  await quorate('cluster restore apply quorate-20260606T031500Z.db', { answer: 'n' });
   expect(task.state).toBe('paused');
-  await quorate('restore apply quorate-20260606T031500Z.db', { answer: 'y' });
+  await quorate('cluster restore apply quorate-20260606T031500Z.db', { answer: 'y' });
   expect(task.state).toBe('canceled');
 });
 
@@ -56,6 +56,6 @@ it('cancels no operation for a backup that does not exist', async () => {
   const task = daemon.fake.operations.add({ ...UPDATE, state: 'paused' });
   const plan = () => Promise.reject(new AppError('NOT_FOUND', { message: 'no such backup' }));
   daemon.fake = { ...daemon.fake, restore: { ...daemon.fake.restore, plan } };
-  const { err } = await quorate('restore apply quorate-20260606T031501Z.db --cancel-operations --yes');
+  const { err } = await quorate('cluster restore apply quorate-20260606T031501Z.db --cancel-operations --yes');
   expect([err, task.state]).toEqual([expect.stringContaining('no such backup'), 'paused']);
 });

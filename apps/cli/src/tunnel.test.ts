@@ -1,4 +1,4 @@
-// Tests `quorate port-forward`, `quorate ssh` and `quorate ssh-config` against the daemon's API. The tunnels of its fake
+// Tests `quorate vm port-forward`, `quorate ssh` and `quorate ssh --config` against the daemon's API. The tunnels of its fake
 // VMs lead to loopback ports.
 
 import { randomBytes } from 'node:crypto';
@@ -35,7 +35,7 @@ const startForward = async (guestPort: number) => {
   const interrupt = new AbortController();
   onTestFinished(() => interrupt.abort());
   let output = '';
-  const result = quorate(['port-forward', 'web1', `:${guestPort}`, '--json'], {
+  const result = quorate(['vm', 'port-forward', 'web1', `:${guestPort}`, '--json'], {
     signal: interrupt.signal,
     onOut: (all) => {
       output = all;
@@ -50,7 +50,7 @@ const startForward = async (guestPort: number) => {
   return { stop, connect: () => connect({ host: '127.0.0.1', port, allowHalfOpen: true }) };
 };
 
-describe('quorate port-forward', () => {
+describe('quorate vm port-forward', () => {
   it('carries concurrent connections whose response starts after the request has ended', async () => {
     const port = await startGuestServer((socket) => {
       void buffer(socket.iterator({ destroyOnReturn: false })).then((request) => socket.end(request));
@@ -95,7 +95,10 @@ describe('quorate port-forward', () => {
     [['web1', `${new URL(served.url).port}:80`, '--address', new URL(served.url).hostname], 'cannot listen on port'],
     [['web1', ':80', '--token', VIEWER_TOKEN], 'requires the operator role'],
   ])('fails before it listens (case %#)', async (args, message) => {
-    expect(await quorate(['port-forward', ...args])).toMatchObject({ out: '', err: expect.stringContaining(message) });
+    expect(await quorate(['vm', 'port-forward', ...args])).toMatchObject({
+      out: '',
+      err: expect.stringContaining(message),
+    });
   });
 });
 
@@ -114,7 +117,7 @@ describe('SSH', () => {
   });
 
   it('prints a configuration that names the cluster and omits the token', async () => {
-    const { out } = await quorate(['ssh-config']);
+    const { out } = await quorate(['ssh', '--config']);
     expect(out).toContain('Host web1.quorate\n  HostKeyAlias quorate-');
     expect(out).toContain(served.url);
     expect(out).not.toContain(OPERATOR_TOKEN);

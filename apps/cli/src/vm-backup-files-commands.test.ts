@@ -1,4 +1,4 @@
-// Tests `quorate vm backup files` against the daemon's admin socket with fake files.
+// Tests `quorate backup files` against the daemon's admin socket with fake files.
 
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -21,7 +21,7 @@ const serve = async () => {
     await rm(dir, { recursive: true, force: true });
   });
   const quorate = (verb: string, ...args: string[]) =>
-    runCommand(['--socket', join(dir, 's'), 'vm', 'backup', 'files', verb, 'backup000002', ...args]);
+    runCommand(['--socket', join(dir, 's'), 'backup', 'files', verb, 'backup000002', ...args]);
   return { dir, services, quorate };
 };
 

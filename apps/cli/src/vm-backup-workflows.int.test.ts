@@ -47,7 +47,7 @@ const getStatus = async (name: string) => (await getVm(name)).status;
 const createVm = (name: string, ...args: readonly string[]) =>
   outputOf(`vm create ${name} --image tiny --memory 16M --pool fast --no-start`, ...args);
 const backUp = async (vm: string): Promise<string> =>
-  (await jsonOf(`vm backup create ${vm} --node n1 --pool vault --no-verify`)).id;
+  (await jsonOf(`backup create ${vm} --node n1 --pool vault --no-verify`)).id;
 
 const getDiskPath = async (vm: string, slot: number): Promise<string> => {
   const { disks, unusedDisks = [] } = await getStatus(vm);
@@ -83,7 +83,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
     await waitForReadyNodes(1);
     for (const pool of ['fast', 'slow', 'vault']) {
       mkdirSync(join(root, pool));
-      await outputOf(`pool create ${pool} --node n1 --path ${join(root, pool)}`);
+      await outputOf(`storage create ${pool} --node n1 --path ${join(root, pool)}`);
     }
   }, 100_000);
   afterAll(async () => {
@@ -95,13 +95,13 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
   describe('backup policies', () => {
     const YEARLY = ['--cron', '0 3 1 1 *'];
     const DESTINATION = '--node n1 --pool vault --no-verify';
-    const getPolicy = (name: string): Promise<VmBackupPolicy> => jsonOf(`vm backup policy show ${name}`);
+    const getPolicy = (name: string): Promise<VmBackupPolicy> => jsonOf(`backup policy show ${name}`);
     const listBackupIds = async (policy: string | null): Promise<string[]> =>
-      ((await jsonOf('vm backup list shop')).backups as VmBackup[])
+      ((await jsonOf('backup list shop')).backups as VmBackup[])
         .filter((backup) => backup.policy === policy)
         .map(({ id }) => id);
     const pauseAndWait = async (name: string): Promise<void> => {
-      await outputOf(`vm backup policy pause ${name}`);
+      await outputOf(`backup policy set --pause ${name}`);
       await expect.poll(() => outputOf('job list --queue vms'), POLL).not.toMatch(/running|queued|retrying/);
       await expect.poll(async () => (await getPolicy(name)).status.lastRun?.pending, POLL).toBe(0);
     };
@@ -111,33 +111,31 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
     };
 
     it('saves nothing if the destination or the schedule is invalid', async () => {
-      const create = `vm backup policy create bad --all-vms ${DESTINATION}`;
+      const create = `backup policy create bad --all-vms ${DESTINATION}`;
       await withUnmountedVault(async () => expect(await errorOf(create, ...YEARLY)).toContain('POOL_UNUSABLE'));
       expect(await errorOf(create, '--cron', '0 3 31 2 *')).toContain('INVALID_INPUT');
       expect(await errorOf(`${create} --zone Mars/Olympus`, ...YEARLY)).toContain('Mars/Olympus');
-      expect(await jsonOf('vm backup policy list')).toMatchObject({ items: [] });
-      expect((await jsonOf('schedule list')).schedules).toEqual([]);
+      expect(await jsonOf('backup policy list')).toMatchObject({ items: [] });
+      expect((await jsonOf('job schedule list')).schedules).toEqual([]);
     });
 
     it('saves nothing if the object store is unreachable', EXTENDED, async () => {
-      const error = await errorOf('vm backup policy create bad --all-vms --to object-store', ...YEARLY);
+      const error = await errorOf('backup policy create bad --all-vms --to object-store', ...YEARLY);
       expect(error).toContain('the policy was not saved');
-      expect(await jsonOf('vm backup policy list')).toMatchObject({ items: [] });
+      expect(await jsonOf('backup policy list')).toMatchObject({ items: [] });
     });
 
     it('backs up the matching VMs on schedule, and reports the other VMs', async () => {
       await createVm('shop', '--label', 'env=prod');
       await createVm('scratch');
-      expect(await errorOf('vm backup policy create far --all-vms --node n2', ...YEARLY)).toContain(
-        'NODE_UNSCHEDULABLE',
-      );
+      expect(await errorOf('backup policy create far --all-vms --node n2', ...YEARLY)).toContain('NODE_UNSCHEDULABLE');
       const created = await outputOf(
-        `vm backup policy create often -l env=prod --keep-last 1 ${DESTINATION}`,
+        `backup policy create often -l env=prod --keep-last 1 ${DESTINATION}`,
         '--cron',
         '* * * * * *',
       );
       expect(created).toMatch(/VMs +shop\n/);
-      expect((await jsonOf('vm backup status --without policy')).vms).toMatchObject([{ name: 'scratch' }]);
+      expect((await jsonOf('backup list --by-vm --without policy')).vms).toMatchObject([{ name: 'scratch' }]);
       await expect.poll(async () => (await getPolicy('often')).status.lastRun, POLL).not.toBeNull();
       await pauseAndWait('often');
 
@@ -146,19 +144,19 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
         lastRun: { succeeded: 1, failed: 0 },
       });
       expect(await listBackupIds('often')).toHaveLength(1);
-      expect(await outputOf('vm backup status --without backup')).toMatch(
+      expect(await outputOf('backup list --by-vm --without backup')).toMatch(
         /scratch +none +none\nVMs: 2 total, 1 without a backup, 2 without a policy/,
       );
-      expect(await errorOf('schedule delete vm-backup-policy.often --yes')).toContain('cannot be changed directly');
+      expect(await errorOf('job schedule delete vm-backup-policy.often --yes')).toContain('cannot be changed directly');
     });
 
     it('applies its retention only in scheduled runs, and only to scheduled backups', EXTENDED, async () => {
       const scheduled = await listBackupIds('often');
       await backUp('shop');
-      expect(await outputOf('vm backup policy run often')).toContain('1 succeeded');
+      expect(await outputOf('backup policy run often')).toContain('1 succeeded');
       expect(await listBackupIds('often')).toEqual(scheduled);
 
-      await outputOf('vm backup policy resume often');
+      await outputOf('backup policy set --resume often');
       await expect.poll(() => listBackupIds('often'), POLL).not.toContain(scheduled[0]);
       await pauseAndWait('often');
       expect(await listBackupIds('often')).toHaveLength(1);
@@ -170,9 +168,9 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       EXTENDED,
       async () => {
         await withUnmountedVault(async () => {
-          expect(await errorOf('vm backup policy run often')).toContain('the backup of VM shop failed');
-          expect(await errorOf('vm backup policy set often --keep-last 9')).toContain('POOL_UNUSABLE');
-          expect(await outputOf('vm backup policy pause often')).toMatch(/Retention +last 1\n[\s\S]*1 of 1 failed/);
+          expect(await errorOf('backup policy run often')).toContain('the backup of VM shop failed');
+          expect(await errorOf('backup policy set often --keep-last 9')).toContain('POOL_UNUSABLE');
+          expect(await outputOf('backup policy set --pause often')).toMatch(/Retention +last 1\n[\s\S]*1 of 1 failed/);
         });
       },
     );
@@ -180,21 +178,21 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
     it('is edited and labeled as a resource, and is deleted with its schedule', EXTENDED, async () => {
       const { metadata, spec } = await getPolicy('often');
       const { resourceVersion, generation } = metadata;
-      await outputOf('vm backup policy label often team=ops');
-      await outputOf('vm backup policy set often --keep-daily 5 --zone Asia/Tokyo', ...YEARLY);
-      expect(await jsonOf('vm backup policy show often')).toMatchObject({
+      await outputOf('backup policy set often --label team=ops');
+      await outputOf('backup policy set often --keep-daily 5 --zone Asia/Tokyo', ...YEARLY);
+      expect(await jsonOf('backup policy show often')).toMatchObject({
         metadata: { labels: { team: 'ops' }, generation: generation + 1 },
         spec: { selector: 'env=prod', retention: { newest: 1, daily: 5 }, verify: false, isPaused: true },
       });
       await expect(
         mutate('vmBackupPolicies.update', { name: 'often', metadata: { resourceVersion }, spec }),
       ).rejects.toThrow('another request');
-      expect((await jsonOf('vm backup policy resume often')).status.nextRunAt).toContain('-12-31T18:00:00');
+      expect((await jsonOf('backup policy set --resume often')).status.nextRunAt).toContain('-12-31T18:00:00');
 
-      await outputOf('vm backup policy delete often --yes');
-      expect((await jsonOf('schedule list')).schedules).toEqual([]);
+      await outputOf('backup policy delete often --yes');
+      expect((await jsonOf('job schedule list')).schedules).toEqual([]);
       expect(await listBackupIds('often')).toHaveLength(1);
-      expect(await outputOf('audit list')).toMatch(/vmBackupPolicies\.delete +often/);
+      expect(await outputOf('cluster audit list')).toMatch(/vmBackupPolicies\.delete +often/);
     });
   });
 
@@ -209,13 +207,13 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       const { metadata, spec, status } = await getVm('web');
       writeFileSync(await getDiskPath('web', 0), 'corrupt');
 
-      const restore = `vm backup restore ${backup} --in-place`;
+      const restore = `restore ${backup} --in-place`;
       expect(await errorOf(`${restore} --yes`)).toContain('deletes these snapshots of VM web: later');
       await expect(mutate('vmBackups.restoreInPlace', { id: backup, deleteSnapshots: true })).rejects.toThrow(
         'requires confirmation',
       );
       expect(await outputOf(`${restore} --delete-snapshots --start --yes`)).toContain('The VM is running.');
-      await outputOf('vm backup wait web');
+      await outputOf('vm wait --restore web');
 
       const restored = await getVm('web');
       expect(restored).toMatchObject({
@@ -246,10 +244,10 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       };
       replacePack(Buffer.from(intact).fill(0, 2 * MIB, 2 * MIB + 100));
 
-      await outputOf(`vm backup restore ${backup} --in-place --yes`);
-      expect(await errorOf('vm backup wait wiki')).toMatch(/INSTANT_RESTORE_FAILED.*quorate vm backup undo wiki/s);
+      await outputOf(`restore ${backup} --in-place --yes`);
+      expect(await errorOf('vm wait --restore wiki')).toMatch(/INSTANT_RESTORE_FAILED.*quorate restore --undo wiki/s);
       expect(await getStatus('wiki')).toMatchObject({ restore: { backup, state: 'failed', canUndo: true } });
-      expect(await errorOf(`vm backup delete ${backup} --yes`)).toContain('VM wiki is still being restored');
+      expect(await errorOf(`backup delete ${backup} --yes`)).toContain('VM wiki is still being restored');
       for (const command of [
         'snapshot create wiki now',
         'clone wiki copy',
@@ -258,11 +256,11 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       ])
         expect(await errorOf(`vm ${command}`), command).toContain('is still being restored');
 
-      await outputOf('vm backup undo wiki --yes');
+      await outputOf('restore --undo wiki --yes');
       replacePack(intact);
       expect(await hasPattern('wiki', 0, 7)).toBe(true);
       await expect.poll(() => listDiskFiles('wiki'), POLL).toEqual(oldFiles);
-      expect(await errorOf('vm backup undo wiki --yes')).toContain('has no earlier disks');
+      expect(await errorOf('restore --undo wiki --yes')).toContain('has no earlier disks');
       await outputOf('vm delete wiki --yes');
     });
 
@@ -281,12 +279,12 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       await outputOf('vm disk delete db 2 --yes');
       await outputOf('vm set db --profile emulated');
 
-      const preview = await errorOf(`vm backup restore ${backup} --in-place`);
+      const preview = await errorOf(`restore ${backup} --in-place`);
       expect(preview).toMatch(
         /Disk 1 .* from 8.* to 4.*Disk 2 .* created in pool slow.*Disk 3 .* detached.*"Profile" has changed/,
       );
       expect(await hasPattern('db', 1, 9)).toBe(true);
-      await outputOf(`vm backup restore ${backup} --in-place --yes --copy-first`);
+      await outputOf(`restore ${backup} --in-place --yes --copy-first`);
 
       expect(await getStatus('db')).toMatchObject({
         state: 'stopped',
@@ -304,7 +302,7 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
       async () => {
         await createVm('mail');
         await outputOf('vm disk create mail 8M');
-        const restore = `vm backup restore ${await backUp('mail')} --in-place --yes --copy-first`;
+        const restore = `restore ${await backUp('mail')} --in-place --yes --copy-first`;
         await writePattern('mail', 0, 7);
         const files = listDiskFiles('mail');
         renameSync(join(root, 'vault'), join(root, 'unmounted'));

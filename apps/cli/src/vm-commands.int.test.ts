@@ -109,13 +109,13 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     });
     await expect.poll(() => bootCount('web')).toBe(1);
     expect(await outputOf('vm list')).toMatch(/web +running +n1/);
-    expect((await outputOf('job list --json')) + (await outputOf('audit list --json')) + daemon.stderr()).not.toMatch(
-      /correct-horse|\$6\$/,
-    );
+    expect(
+      (await outputOf('job list --json')) + (await outputOf('cluster audit list --json')) + daemon.stderr(),
+    ).not.toMatch(/correct-horse|\$6\$/);
     expect(await outputOf('vm list --search nothing')).toContain('No results match');
   });
 
-  it.each(['vm show web', 'node show n1', 'pool show local', 'network show default', 'image show tiny'])(
+  it.each(['vm show web', 'host show n1', 'storage show local', 'network show default', 'image show tiny'])(
     'changes nothing when the YAML output of "%s" is applied',
     async (line) => {
       expect(await outputOf('apply -f -', await outputOf(`${line} -o yaml`))).toBe('No changes to 1 resource.\n');
@@ -152,7 +152,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     await outputOf('vm pause web');
     expect((await getStatus('web')).state).toBe('paused');
     await outputOf('vm resume web');
-    await outputOf('vm reset web');
+    await outputOf('vm reboot --force web');
     await expect.poll(() => bootCount('web')).toBe(2);
     await outputOf('vm resize web 8M');
     await outputOf('vm snapshot create web clean --memory');
@@ -211,7 +211,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     expect(await host.call('query', 'vms.summary', undefined)).toMatchObject({
       tasks: [{ name: 'deaf', kind: 'vm.stop', isFailed: false }],
     });
-    expect(await errorOutput('vm reset deaf')).toContain('error VM_BUSY');
+    expect(await errorOutput('vm reboot --force deaf')).toContain('error VM_BUSY');
     await outputOf('vm stop deaf --force --no-wait');
     await outputOf('vm wait deaf');
     expect(await getStatus('deaf')).toMatchObject({ state: 'stopped', task: null, failure: null });
@@ -312,12 +312,12 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     await expect.poll(async () => (await blockedPorts()).size).toBe(4);
     // A node receives only the networks of its VMs.
     await outputOf('vm create attached --image tiny --memory 16M --no-start');
-    expect(await errorOutput('network set-rules default')).toContain('--clear');
-    expect(await outputOf('network set-rules default --allow api --deny 192.0.2.0/24')).toContain(
+    expect(await errorOutput('network set default')).toContain('--clear');
+    expect(await outputOf('network set default --allow api --deny 192.0.2.0/24')).toContain(
       'allow: api\ndeny: 192.0.2.0/24',
     );
     await expect.poll(readRules).toEqual({ allow: ['api'], deny: ['192.0.2.0/24'] });
-    await outputOf('network set-rules default --clear');
+    await outputOf('network set default --clear-rules');
     await expect.poll(readRules).toEqual({ allow: [], deny: [] });
     await outputOf('vm delete attached --yes');
   });
@@ -325,13 +325,13 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
   it('removes a new VM if its disk cannot be created or its creation is canceled', async () => {
     const path = join(quorated.directory, 'gone');
     await mkdir(path);
-    await outputOf(`pool create gone --node n1 --path ${path}`);
+    await outputOf(`storage create gone --node n1 --path ${path}`);
     await rm(path, { recursive: true });
     expect(await errorOutput('vm create other --pool gone --network none')).toContain('error POOL_UNUSABLE');
     expect(await listVmNames()).toEqual(['web']);
-    await outputOf('queue pause vms');
+    await outputOf('job queue set --pause vms');
     await outputOf(`job cancel ${(await outputOf(`vm create never ${SMALL_VM} --no-wait`)).trim()}`);
-    await outputOf('queue resume vms');
+    await outputOf('job queue set --resume vms');
     await expect.poll(listVmNames).toEqual(['web']);
   });
 

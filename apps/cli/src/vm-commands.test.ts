@@ -29,8 +29,8 @@ const connect = async (vms = fakeVms(true), token = OPERATOR_TOKEN) => {
 
 describe('messages about backups, clones and snapshots', () => {
   it.each([
-    ['vm backup restore web1', 'id must be the ID of a VM backup, as shown by "quorate vm backup list"'],
-    ['vm backup restore backup000002 --name Web_2', '--name: the name must '],
+    ['restore web1', 'id must be the ID of a VM backup, as shown by "quorate backup list"'],
+    ['restore backup000002 --name Web_2', '--name: the name must '],
     ['vm clone web1 Web_2', 'new-name: the name must '],
   ])('name the invalid argument of "%s"', async (line, message) => {
     const { quorate } = await connect();
@@ -140,7 +140,7 @@ describe('the activity of a VM', () => {
     const { url, close } = await servePublic({ fake });
     onTestFinished(close);
     const env = { QUORATE_TOKEN: OPERATOR_TOKEN };
-    const { out } = await runCommand(['vm', 'activity', 'web1', '--endpoint', url], { env, columns: 160 });
+    const { out } = await runCommand(['vm', 'show', '--activity', 'web1', '--endpoint', url], { env, columns: 160 });
     expect(out).toMatch(/ada +Edit the configuration +- +Memory: 128 MiB -> 160 MiB/);
   });
 });
@@ -264,7 +264,7 @@ describe('placement', () => {
 
   it('explains each node', async () => {
     const { outputOf } = await connect();
-    expect(await outputOf('vm explain db1')).toContain('quorate-2: rejected\n  quorate-2 has 0 MiB');
+    expect(await outputOf('vm show --placement db1')).toContain('quorate-2: rejected\n  quorate-2 has 0 MiB');
   });
 
   it('previews a rebalance, and migrates only after confirmation', async () => {
@@ -293,7 +293,7 @@ describe('notices about the backups in storage pools', () => {
       ...(await setTrust(...args)),
       warnings,
     }));
-    expect(await quorate('node untrust quorate-1')).toMatchObject({
+    expect(await quorate('host set --untrust quorate-1')).toMatchObject({
       status: 0,
       err: 'Warning: Root can delete the VM backups.\n',
     });
@@ -306,7 +306,7 @@ describe('notices about the backups in storage pools', () => {
       const created = await create(...args);
       return { ...created, token: { ...created.token, kind: 'node' } };
     });
-    expect(await outputOf('node token create')).toContain('name of a deleted node');
+    expect(await outputOf('host add --vms-only')).toContain('name of a deleted node');
   });
 });
 
@@ -332,10 +332,10 @@ describe('the default storage pool', () => {
     ]);
   });
 
-  it('is changed by "pool set" only on request', async () => {
+  it('is changed by "storage set" only on request', async () => {
     const { quorate, services } = await connect(fakeVms(true), ADMIN_TOKEN);
     const update = vi.spyOn(services.pools, 'update');
-    for (const options of ['--node n1', '--default', '--no-default']) await quorate(`pool set shared ${options}`);
+    for (const options of ['--node n1', '--default', '--no-default']) await quorate(`storage set shared ${options}`);
     expect(update.mock.calls.map(([{ spec }]) => spec)).toEqual([
       { nodes: ['n1'] },
       { default: true },

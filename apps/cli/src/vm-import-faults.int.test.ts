@@ -99,7 +99,7 @@ describe.skipIf(installedQemu === null)('quorate vm import with a separate node'
     await host.call('mutation', 'access.init', { userName: 'ada', password: 'a password that is long enough' });
     const { invitation } = z
       .object({ invitation: z.string() })
-      .parse(JSON.parse(await outputOf('node token create --json')));
+      .parse(JSON.parse(await outputOf('host add --vms-only --json')));
     const settings = ['--set', `data_dir=${join(quorated.directory, 'n1')}`, '--set', 'node.accel=tcg'];
     void quorated.run('agent', ...settings, '--invite', invitation, '--name', 'n1');
     await vi.waitFor(async () => expect(await outputOf('node list')).toMatch(/n1 +ready/), POLL);
@@ -144,12 +144,12 @@ describe.skipIf(installedQemu === null)('quorate vm import with a separate node'
   it('keeps a VM with high availability stopped until the import is confirmed and the VM is started', async () => {
     const path = join(quorated.directory, 'shared');
     mkdirSync(path);
-    await outputOf(`pool create shared --node n1 --path ${path} --shared`);
+    await outputOf(`storage create shared --node n1 --path ${path} --shared`);
     await importBackup('--name db --pool shared --ha');
     const stopped = { spec: { ha: true, powerState: 'stopped' }, status: { state: 'stopped', failure: null } };
     await expect.poll(() => getVm('db'), POLL).toMatchObject(stopped);
     expect((await quorate('vm start db')).err).toContain('IMPORT_NOT_CONFIRMED');
-    await outputOf('vm confirm-import db');
+    await outputOf('vm import --confirm db');
     expect(await getVm('db')).toMatchObject(stopped);
     expect(findQemusUnder(quorated.directory)).toEqual([]);
     await outputOf('vm start db');

@@ -233,7 +233,7 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
       expect(status).not.toBe(0);
     }
     expect((await quorate(['vm', 'show', 'shop'])).out).toMatch(/Import .*Boot test passed.*confirm-import shop/);
-    expect(await quorate(['vm', 'confirm-import', 'shop'])).toMatchObject({ status: 0 });
+    expect(await quorate(['vm', 'import', '--confirm', 'shop'])).toMatchObject({ status: 0 });
     expect(await quorate(['vm', 'start', 'shop'])).toMatchObject({ status: 0 });
   });
 

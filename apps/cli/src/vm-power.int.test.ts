@@ -87,7 +87,7 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
       expect(await getStatus('stuck')).toMatchObject({ state: 'running', pid });
     }
     const jobId = (await outputOf('vm restart stuck --no-wait')).trim();
-    await outputOf('vm poweroff stuck');
+    await outputOf('vm stop --force stuck');
     await quorate(`job wait ${jobId}`);
     expect(await getStatus('stuck')).toMatchObject({ state: 'stopped', task: null });
     expect((await quorate('vm reboot stuck')).err).toContain(
@@ -99,7 +99,7 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
   it('reboots a VM that has high availability', async () => {
     const path = join(quorated.directory, 'shared');
     await mkdir(path);
-    await outputOf(`pool create shared --node n1 --path ${path} --shared`);
+    await outputOf(`storage create shared --node n1 --path ${path} --shared`);
     await outputOf(`vm create db ${SMALL_VM} --ha`);
     await expect.poll(() => bootCount('db'), LONG_WAIT).toBe(1);
     await outputOf('vm reboot db');
@@ -111,7 +111,7 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
 
   it('places no new VM on a cordoned node, whose own VMs keep running and can start again', async () => {
     const { pid } = await getStatus('web');
-    expect(await outputOf('node cordon n1')).toContain('Node n1 is cordoned.');
+    expect(await outputOf('host set --unschedulable n1')).toContain('Node n1 is cordoned.');
     expect(await outputOf('node get')).toMatch(/n1 +cordoned/);
     expect(await outputOf('status')).toMatch(/Nodes +1 \(1 cordoned\)\nVMs +1 \(1 running\)/);
     expect(await outputOf('status')).toMatch(
@@ -119,10 +119,10 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
     );
     expect(await getStatus('web')).toMatchObject({ state: 'running', pid });
     expect((await quorate(`vm create other ${SMALL_VM}`)).err).toContain('n1 is cordoned');
-    await outputOf('vm shutdown web');
+    await outputOf('vm stop web');
     await outputOf('vm start web');
     await expect.poll(() => bootCount('web'), LONG_WAIT).toBe(3);
-    expect(await outputOf('node uncordon n1')).toContain('(state: ready)');
+    expect(await outputOf('host set --schedulable n1')).toContain('(state: ready)');
     expect(await eventTypes('n1')).toEqual(expect.arrayContaining(['node.cordoned', 'node.uncordoned']));
     expect(await auditResults('nodes.cordon')).toEqual(['n1 done']);
   });

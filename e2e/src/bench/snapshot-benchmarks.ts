@@ -95,8 +95,8 @@ export const restoreBenchmark = defineInterleavedBenchmark({
       const endpoints = quorateEndpoints(cluster);
       const writing = startWriteStream(endpoints, { timeoutMs: 1_000 });
       const { durationMs } = expectSuccess(
-        'quorate restore apply',
-        await replica.quorate(['restore', 'apply', name, '--yes'], { timeoutMs: 120_000 }),
+        'quorate cluster restore apply',
+        await replica.quorate(['cluster', 'restore', 'apply', name, '--yes'], { timeoutMs: 120_000 }),
       );
       // A stall is recorded only when a later write ends it.
       for (const { write } of endpoints)

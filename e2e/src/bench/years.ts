@@ -145,7 +145,10 @@ async function* measure(bench: Bench, amounts: Amounts): AsyncGenerator<ResultRo
     'leader crash to the next acknowledged write, one run',
     await timeOnBothClusters(bench, (cluster) => killLeader(quorateEndpoints(cluster)), 1),
   );
-  yield row('quorate audit verify', await timeOnBothClusters(bench, timeCommand('audit', 'verify'), 1));
+  yield row(
+    'quorate cluster audit verify',
+    await timeOnBothClusters(bench, timeCommand('cluster', 'audit', 'verify'), 1),
+  );
   yield row('export of the audit log', await timeOnBothClusters(bench, timeRequest('/v1/audit/export'), 1));
 
   // An empty list has no rows to send. To separate the cost of sending rows from the cost of the database size, also
@@ -310,6 +313,6 @@ async function* measureBackups(bench: Bench): AsyncGenerator<ResultRow> {
     return measureMs(() => getJson(cluster, replica, route));
   });
   yield await measureOnce('restore the cluster from the backup', async (cluster) =>
-    timeCommand('restore', 'apply', await newest(cluster), '--yes')(cluster),
+    timeCommand('cluster', 'restore', 'apply', await newest(cluster), '--yes')(cluster),
   );
 }

@@ -19,17 +19,17 @@ it('every documented command is run in the lab or by a step of the installation 
     steps.flatMap(({ commands: prefixes }) => prefixes.map((prefix) => findCommand(commands, prefix))),
   );
   // The drill `ceph` runs this command against a real Ceph.
-  const cephCommand = findCommand(commands, 'quorate pool create ceph');
+  const cephCommand = findCommand(commands, 'quorate storage create ceph');
   // The drill `nfs-failover` runs this command against a real NFS server.
-  const nfsCommand = findCommand(commands, 'quorate pool create nas');
+  const nfsCommand = findCommand(commands, 'quorate storage create nas');
   // The drill `opentofu` installs the provider with this command.
   const goCommand = findCommand(commands, 'go build');
   // The drill `acme` runs these commands with the names and the directory URL of its test CA.
   const acmeCommands = commands
     .map(({ text }) => text)
-    .filter((text) => text.startsWith('quorate certificate acme set'));
+    .filter((text) => text.startsWith('quorate cluster certificate acme'));
   // The drill `host-network` runs this command on three hosts.
-  const lanCommand = findCommand(commands, 'quorate host network connect-lan');
+  const lanCommand = findCommand(commands, 'quorate network connect-lan');
   const covered = new Set(
     [
       goCommand,

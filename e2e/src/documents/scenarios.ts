@@ -42,7 +42,7 @@ const joinReplica = (host: number): Step =>
     `${INSTALL}; wipe; quorated join --no-restart --invite $INVITATION --name quorate-${host}; ${START}; voters ${host + 1}`,
   );
 const threeReplicas = [oneReplica, joinReplica(1), joinReplica(2), setUp(0, 'voters 3')];
-const waitForRejoinRequest = (name: string) => `soon 'quorate cluster rejoin list | grep ${name}'`;
+const waitForRejoinRequest = (name: string) => `soon 'quorate cluster member rejoin | grep ${name}'`;
 
 /** The hosts have no package mirror, so apt cannot download the recommended packages. */
 const NO_RECOMMENDS = `echo 'APT::Install-Recommends "false";' > /etc/apt/apt.conf.d/99offline`;
@@ -52,11 +52,9 @@ const install: readonly Step[] = [
     before: `${NO_RECOMMENDS}; mkdir .quorate; ln -s /packages .quorate/; cp /packages/*.{deb,tar.gz} .`,
     expectedOutput: /1 of 1 voter/,
   }),
-  run(
-    0,
-    ['quorated init --user ada', 'quorate cluster join-token create --max-uses 2', 'quorate cluster join-token list'],
-    { after: 'invite' },
-  ),
+  run(0, ['quorated init --user ada', 'quorate host add --count 2', 'quorate cluster join-token list'], {
+    after: 'invite',
+  }),
   // These hosts have neither QEMU nor a package mirror. `installation/nodes.e2e.ts` covers a host with QEMU.
   run(0, 'quorated node enable', { outcome: 'refused', expectedOutput: /QEMU_MISSING/ }),
   run(0, 'ss -ltnp', { expectedOutput: /LISTEN/ }),
@@ -74,7 +72,7 @@ const install: readonly Step[] = [
     'systemctl daemon-reload',
   ]),
   run(2, ['systemctl enable', 'quorated init --user admin'], { after: `keep PIN "$(quorated ca fingerprint)"` }),
-  run(0, 'quorate cluster member add', { after: 'voters 3' }),
+  run(0, 'quorate host add', { after: 'voters 3' }),
   run(1, ['sudoedit', 'quorated config check', 'systemctl restart', 'quorated config show'], {
     before: `printf '#!/bin/sh\\nfor file; do :; done; echo "log: {level: debug}" >> "$file"' > /root/editor; chmod +x /root/editor; export EDITOR=/root/editor`,
     expectedOutput: /debug/,
@@ -114,14 +112,14 @@ const members: readonly Step[] = [
     expectedOutput: /promoted/,
     after: 'voters 3',
   }),
-  run(0, 'quorate cluster leader transfer quorate-1', {
+  run(0, 'quorate cluster leader --transfer quorate-1', {
     after: `soon 'q $url/v1/cluster/leader | jq -e ".leader.name == \\"quorate-1\\""'`,
   }),
-  run(0, 'quorate cluster leader transfer'),
+  run(0, 'quorate cluster leader --transfer'),
   stalledLearner,
   // This test needs a stalled learner, because a learner that has caught up is promoted automatically before the
   // command could run.
-  run(0, 'quorate cluster member promote quorate-3', {
+  run(0, 'quorate cluster member set --voter quorate-3', {
     before: `soon 'member quorate-3; [ -n "$ID" ]'`,
     outcome: 'refused',
     expectedOutput: /MEMBER_NOT_READY/,
@@ -132,7 +130,7 @@ const members: readonly Step[] = [
   run(0, [`q ${MEMBER_URL}/removal`, `q -X DELETE "${MEMBER_URL}?force`], {
     after: `voters 2; ${waitForRejoinRequest('quorate-2')}`,
   }),
-  run(0, ['quorate cluster rejoin list', 'quorate cluster rejoin deny']),
+  run(0, ['quorate cluster member rejoin', 'quorate cluster member rejoin --deny']),
   setUp(2, 'soon "systemctl is-failed quorated"'),
   ...[
     `q -X DELETE ${MEMBER_URL}`,
@@ -176,17 +174,17 @@ const automation: readonly Step[] = [
     before: 'quorate login --endpoint $url --ca-fingerprint $PIN --token-file api-token --context lab',
   }),
   runUntilOutput(3, 'quorate cluster status --watch', /3 of 3/),
-  run(3, 'quorate recovery-kit create --to kit.age', { after: '[ -s kit.age ]' }),
+  run(3, 'quorate cluster recovery-kit create --to kit.age', { after: '[ -s kit.age ]' }),
   run(3, ['quorate config list', 'quorate logout'], { expectedOutput: /production/ }),
 ];
 
-const SET_POLICY = 'quorate backup policy set';
-const CREATE_NIGHTLY = `quorate schedule set nightly --cron '0 3 * * *' --kind report.make`;
-const HAS_NIGHTLY = 'quorate schedule list | grep nightly';
-const HAS_NO_SCHEDULES = 'quorate schedule list --json | jq -e ".schedules == []"';
-const SAVE_RESTORE_ID = `voters 3; keep ID "$(quorate restore status | grep -oE '\\b[0-9a-f]{16}\\b' | sed -n 1p)"`;
+const SET_POLICY = 'quorate cluster backup policy set';
+const CREATE_NIGHTLY = `quorate job schedule set nightly --cron '0 3 * * *' --kind report.make`;
+const HAS_NIGHTLY = 'quorate job schedule list | grep nightly';
+const HAS_NO_SCHEDULES = 'quorate job schedule list --json | jq -e ".schedules == []"';
+const SAVE_RESTORE_ID = `voters 3; keep ID "$(quorate cluster restore status | grep -oE '\\b[0-9a-f]{16}\\b' | sed -n 1p)"`;
 const START_OBJECT_STORE = `systemd-run ${RUNTIME}/node /checkout/node_modules/s3rver/bin/s3rver.js -a 127.0.0.1 -p 9000 -d /shared/s3 --configure-bucket acme-quorate; soon 'nc -z 127.0.0.1 9000'`;
-const CREATE_AND_DOWNLOAD_BACKUP = 'snapshot; quorate backup download $SNAPSHOT --to $SNAPSHOT --force';
+const CREATE_AND_DOWNLOAD_BACKUP = 'snapshot; quorate cluster backup download $SNAPSHOT --to $SNAPSHOT --force';
 const checkRestoreAndStop = [0, 1, 2].map((host) => run(host, ['quorated restore status', STOP]));
 
 const backups: readonly Step[] = [
@@ -201,17 +199,27 @@ const backups: readonly Step[] = [
     before: INSTALL,
     after: 'cmp plain.db first.db',
   }),
-  run(0, 'quorate backup restore-records quorate-20260606T031500Z.db --path schedules/nightly', {
-    before: 'quorate schedule delete nightly --yes',
-    after: `${HAS_NIGHTLY}; keep ID "$(quorate backup undo-records | grep -oE '[0-9a-f]{32}' | sed -n 1p)"`,
+  run(0, 'quorate cluster backup restore-records quorate-20260606T031500Z.db --path schedules/nightly', {
+    before: 'quorate job schedule delete nightly --yes',
+    after: `${HAS_NIGHTLY}; keep ID "$(quorate cluster backup restore-records --undo | grep -oE '[0-9a-f]{32}' | sed -n 1p)"`,
   }),
-  run(0, 'quorate backup undo-records ID', { after: HAS_NO_SCHEDULES }),
-  run(0, ['quorate restore apply', 'quorate restore status'], { after: `${HAS_NO_SCHEDULES}; ${SAVE_RESTORE_ID}` }),
-  run(0, ['quorate restore changes', 'quorate restore accept --roll-back', 'quorate restore accept'], {
-    after: HAS_NIGHTLY,
+  run(0, 'quorate cluster backup restore-records --undo ID', { after: HAS_NO_SCHEDULES }),
+  run(0, ['quorate cluster restore apply', 'quorate cluster restore status'], {
+    after: `${HAS_NO_SCHEDULES}; ${SAVE_RESTORE_ID}`,
   }),
-  run(0, 'quorate restore undo', { after: `${HAS_NO_SCHEDULES}; voters 3` }),
-  run(0, 'quorate restore apply', { after: SAVE_RESTORE_ID }),
+  run(
+    0,
+    [
+      'quorate cluster restore status --changes',
+      'quorate cluster restore accept --roll-back',
+      'quorate cluster restore accept',
+    ],
+    {
+      after: HAS_NIGHTLY,
+    },
+  ),
+  run(0, 'quorate cluster restore undo', { after: `${HAS_NO_SCHEDULES}; voters 3` }),
+  run(0, 'quorate cluster restore apply', { after: SAVE_RESTORE_ID }),
   ...checkRestoreAndStop,
   ...[0, 1, 2].map((host) => run(host, ['quorated restore undo', START])),
   setUp(0, `voters 3; soon '${HAS_NO_SCHEDULES}'`),
@@ -219,31 +227,37 @@ const backups: readonly Step[] = [
     before: 'cp $SNAPSHOT whole; truncate -s 99 $SNAPSHOT',
     after: 'cmp whole $SNAPSHOT',
   }),
-  run(0, ['quorate backup delete ', 'quorate backup create --replica quorate-1']),
+  run(0, ['quorate cluster backup delete ', 'quorate cluster backup create --replica quorate-1']),
   run(0, ['PATH=', 'P=', 'etcdctl --endpoints'], { after: 'mv /root/quorate-*.db etcd.snapshot' }),
-  run(0, 'quorate backup import'),
+  run(0, 'quorate cluster backup import'),
   run(0, 'curl -fsS --cacert cluster-ca.crt -H "authorization: Bearer $QUORATE_TOKEN" -H', {
     before: 'SNAPSHOT=quorate-20260101T000000Z.db',
   }),
   // Quorate allows plain HTTP only on loopback, so each host runs its own object store on the same shared directory.
   ...[0, 1, 2].map((host) => setUp(host, START_OBJECT_STORE)),
   run(0, `${SET_POLICY} --s3-endpoint`, {
-    before: 'echo "a passphrase for the bucket kit" | quorate recovery-kit create --to s3-kit.age --passphrase-stdin',
+    before:
+      'echo "a passphrase for the bucket kit" | quorate cluster recovery-kit create --to s3-kit.age --passphrase-stdin',
     after: 'snapshot; soon "find s3 | grep $SNAPSHOT"',
   }),
   run(0, [`${SET_POLICY} --no-s3`, `${SET_POLICY} --dir`], { after: 'soon "ls /var/backups/quorate/$SNAPSHOT"' }),
-  run(0, ['df -h', `${SET_POLICY} --retention 3`, `${SET_POLICY} --enabled no`, 'quorate backup policy reset']),
+  run(0, [
+    'df -h',
+    `${SET_POLICY} --retention 3`,
+    `${SET_POLICY} --enabled no`,
+    'quorate cluster backup policy set --reset',
+  ]),
 ];
 
 const disasterRecovery: readonly Step[] = [
   oneReplica,
-  run(0, ['quorate recovery-kit create --to /media', 'quorate recovery-kit show'], {
+  run(0, ['quorate cluster recovery-kit create --to /media', 'quorate cluster recovery-kit show'], {
     before: `mkdir /media/usb; ${CREATE_NIGHTLY}; ${CREATE_AND_DOWNLOAD_BACKUP}`,
     after: 'cp /media/usb/kit.age .',
   }),
   run(0, 'quorated backup verify /var', { before: 'cp $SNAPSHOT /var/backups/quorate/' }),
   run(0, ['PATH=', 'mv /var/lib', 'etcdutl snapshot restore', START], {
-    before: `quorate schedule delete nightly --yes; ${STOP}`,
+    before: `quorate job schedule delete nightly --yes; ${STOP}`,
     after: `soon '${HAS_NIGHTLY}'; wipe`,
   }),
   run(1, ['quorated recovery-kit open', 'quorated backup verify quorate', 'quorated restore --from', START], {
@@ -261,7 +275,7 @@ const changeAddress = (host: number) => `ip addr flush dev eth0; ip addr add 10.
 const corruption: readonly Step[] = [
   ...[0, 1, 2].map((host) => setUp(host, 'systemctl set-environment QUORATE_MAINTENANCE__HASH_INTERVAL=2s')),
   ...threeReplicas,
-  run(0, 'quorate cluster defrag', { after: 'voters 3; quorate cluster join-token create --name the-mark' }),
+  run(0, 'quorate cluster database --defrag', { after: 'voters 3; quorate host add --name the-mark' }),
   // The member keeps running, because etcd's own check at startup would find the change before Quorate does.
   setUp(2, `soon '${signalEtcd('STOP')}; ${CHANGE_MARKER}; ${signalEtcd('CONT')}; ls /var/lib/quorate/fenced.json'`),
   run(0, 'quorate cluster member rebuild', { before: `soon '${STATUS} | grep MEMBER_CORRUPT'`, after: 'voters 3' }),
@@ -269,7 +283,7 @@ const corruption: readonly Step[] = [
     2,
     `soon 'curl -fsk https://localhost:8080/readyz'; ${STOP}; echo '{' > /var/lib/quorate/identity.json; ${START}`,
   ),
-  run(0, 'quorate cluster rejoin approve', { before: waitForRejoinRequest('quorate-2'), after: 'voters 3' }),
+  run(0, 'quorate cluster member rejoin --approve', { before: waitForRejoinRequest('quorate-2'), after: 'voters 3' }),
   setUp(2, `soon 'curl -fsk https://localhost:8080/readyz'; voters 3`),
   ...[0, 1, 2].map((host) => setUp(host, `${STOP}; ${changeAddress(host)}`)),
   ...[0, 1, 2].map((host) => setUp(host, START)),
@@ -281,10 +295,14 @@ const lostQuorum: readonly Step[] = [
   ...threeReplicas,
   joinReplica(3),
   ...[1, 2, 3].map((host) => setUp(host, STOP)),
-  run(0, ['quorate recover status', 'quorate recover plan', 'quorate recover apply'], {
-    before: `keep WORD quorate-0-g2; soon 'quorate recover status --json | jq -e ".rejection == null"'; cp -a /var/lib/quorate /var/lib/unrecovered`,
-    after: 'voters 1',
-  }),
+  run(
+    0,
+    ['quorate cluster recover status', 'quorate cluster recover apply --dry-run', 'quorate cluster recover apply'],
+    {
+      before: `keep WORD quorate-0-g2; soon 'quorate cluster recover status --json | jq -e ".rejection == null"'; cp -a /var/lib/quorate /var/lib/unrecovered`,
+      after: 'voters 1',
+    },
+  ),
   // The offline recovery starts from the same data.
   setUp(0, `${STOP}; rm -rf /var/lib/quorate; mv /var/lib/unrecovered /var/lib/quorate`),
   run(1, 'quorated recover report', { after: 'mv $(hostname).json n2.json' }),
@@ -292,20 +310,20 @@ const lostQuorum: readonly Step[] = [
     before: 'keep WORD quorate-0-g2',
     expectedOutput: /1 of 1 voter/,
   }),
-  run(0, 'quorate cluster join-token create', { after: 'invite' }),
+  run(0, 'quorate host add', { after: 'invite' }),
   run(1, 'quorated join --invite qri_… --name n2', { before: 'wipe', after: `${START}; voters 2` }),
 ];
 
-const ROTATE = 'quorate ca rotate';
+const ROTATE = 'quorate cluster rotate --ca';
 const waitForRotation = (state: string) =>
   `soon 'quorate task show ca.rotate --json | jq -e ".state == \\"${state}\\""'; voters 3`;
 
 const keyRotation: readonly Step[] = [
   ...threeReplicas,
-  run(0, 'quorate cluster-key rotate'),
+  run(0, 'quorate cluster rotate --key'),
   run(0, 'quorate task list', { expectedOutput: /cluster key/ }),
   run(0, [`${ROTATE} start --yes`, 'quorate task cancel ca.rotate'], { after: waitForRotation('canceled') }),
-  run(0, [`${ROTATE} start --pause`, 'quorate ca bundle', 'quorate task show ca.rotate'], {
+  run(0, [`${ROTATE} start --pause`, 'quorate cluster certificate show --ca', 'quorate task show ca.rotate'], {
     after: '[ $(grep -c BEGIN cluster-cas.crt) = 2 ]',
   }),
   run(0, 'quorate task resume ca.rotate', { after: waitForRotation('succeeded') }),
@@ -324,31 +342,35 @@ const hostReplacement: readonly Step[] = [
     after: 'keep INVITATION "$(quorate host replace quorate-2 --yes --json | jq -r .invitation)"',
   }),
   joinReplica(2),
-  run(0, 'quorate host replacement finish', { before: 'voters 3', expectedOutput: /succeeded/ }),
+  run(0, 'quorate host replace --finish', { before: 'voters 3', expectedOutput: /succeeded/ }),
 ];
 
 const upgrades: readonly Step[] = [
   ...threeReplicas,
   ...[0, 1, 2].map((host) => setUp(host, 'dpkg -i /shared/quorate*.deb')),
-  run(0, ['quorate host upgrade --dry-run', 'quorate host upgrade --yes'], {
+  run(0, ['quorate cluster upgrade --dry-run', 'quorate cluster upgrade --yes'], {
     expectedOutput: /succeeded/,
     after: 'voters 3',
   }),
-  run(0, ['quorate cluster join-token create --standby', 'quorate cluster member demote'], {
+  run(0, ['quorate host add --standby', 'quorate cluster member set --standby'], {
     expectedOutput: /is now a standby/,
   }),
-  run(0, ['quorate cluster member set quorate-2 --replaces-after', 'quorate cluster member promote quorate-2 --yes'], {
-    after: 'voters 3',
-  }),
+  run(
+    0,
+    ['quorate cluster member set quorate-2 --replaces-after', 'quorate cluster member set --voter quorate-2 --yes'],
+    {
+      after: 'voters 3',
+    },
+  ),
 ];
 
 /** `host-updates.e2e.ts` covers real updates and reboots. These hosts have no package sources. */
 const hostOperations: readonly Step[] = [
   ...threeReplicas,
   ...[0, 1, 2].map((host) => setUp(host, ': > /etc/apt/sources.list')),
-  run(0, 'quorate host maintenance start', { expectedOutput: /can be shut down/ }),
-  run(0, ['quorate host maintenance end', 'quorate host check-updates', 'quorate host updates']),
-  run(0, ['quorate host reboot', 'quorate host install-updates --all', 'quorate task show host.update'], {
+  run(0, 'quorate host maintenance', { expectedOutput: /can be shut down/ }),
+  run(0, ['quorate host maintenance --end', 'quorate host update --check', 'quorate host update --list']),
+  run(0, ['quorate host reboot', 'quorate host update --all', 'quorate task show host.update'], {
     expectedOutput: /up to date/,
   }),
   run(0, 'quorate task resume host.update', { expectedOutput: /succeeded/ }),

@@ -22,7 +22,7 @@ const GROUPS: readonly SymptomGroup[] = [
       {
         symptom: 'All writes fail with NO_QUORUM',
         cause: 'Half or more of the voters are down or unreachable, so the cluster has lost quorum.',
-        fix: 'Run `sudo systemctl start quorated` on each stopped replica. Do not delete data or remove members. If the missing replicas are permanently lost, run `quorate recover plan`.',
+        fix: 'Run `sudo systemctl start quorated` on each stopped replica. Do not delete data or remove members. If the missing replicas are permanently lost, run `quorate cluster recover apply --dry-run`.',
         guide: 'troubleshooting/lost-quorum',
       },
       {
@@ -41,7 +41,7 @@ const GROUPS: readonly SymptomGroup[] = [
       {
         symptom: 'All writes fail with NO_SPACE',
         cause: 'The etcd database has reached its size limit.',
-        fix: 'Run `quorate cluster defrag` to compact and defragment the database.',
+        fix: 'Run `quorate cluster database --defrag` to compact and defragment the database.',
         guide: 'troubleshooting/full-or-corrupt-database#recover-from-a-full-database',
       },
       {
@@ -78,7 +78,7 @@ const GROUPS: readonly SymptomGroup[] = [
         symptom: 'A replica does not rejoin after an outage',
         cause:
           'The replica was removed, its data is corrupt, or the cluster was restored or recovered while the replica was offline.',
-        fix: 'On another replica, run `quorate cluster rejoin list` and then `quorate cluster rejoin approve NAME`.',
+        fix: 'On another replica, run `quorate cluster member rejoin` and then `quorate cluster member rejoin --approve NAME`.',
         guide: 'troubleshooting/lost-quorum#rejoin-an-old-replica',
       },
     ],
@@ -121,19 +121,19 @@ const GROUPS: readonly SymptomGroup[] = [
         symptom: 'A job does not start',
         cause:
           'The queue is paused, no worker handles that kind of job, or jobs are suspended because the cluster was restored or cloned.',
-        fix: 'Check the output of `quorate job show ID`, `quorate queue list` and `quorate worker list`.',
+        fix: 'Check the output of `quorate job show ID`, `quorate job queue list` and `quorate job worker list`.',
         guide: 'guides/jobs#troubleshooting',
       },
       {
         symptom: 'A user, schedule or other record was deleted by mistake',
-        cause: 'A user or an API client deleted the record. `quorate audit list` shows who made the change.',
-        fix: 'Run `quorate backup restore-records BACKUP --path PATH` to restore only that record from a cluster backup.',
+        cause: 'A user or an API client deleted the record. `quorate cluster audit list` shows who made the change.',
+        fix: 'Run `quorate cluster backup restore-records BACKUP --path PATH` to restore only that record from a cluster backup.',
         guide: 'guides/browse-backups',
       },
       {
         symptom: 'Much of the cluster state is wrong',
         cause: 'A faulty script or a bulk operation changed many records.',
-        fix: 'Preview a restore with `quorate restore plan BACKUP`, and then run `quorate restore apply BACKUP`. You can undo the restore.',
+        fix: 'Preview a restore with `quorate cluster restore apply --dry-run BACKUP`, and then run `quorate cluster restore apply BACKUP`. You can undo the restore.',
         guide: 'guides/restore-a-cluster',
       },
       {

@@ -59,10 +59,10 @@ soon() { until eval "$1" > /dev/null 2>&1; do sleep 1; done; }
 voters() { soon "quorate cluster member list --json | jq -e '(.members | length) == $1 and all(.members[]; .role == \\"voter\\" and .phase == \\"ready\\")'"; }
 member() { keep ID "$(quorate cluster member list --json | jq -r --arg name "$1" '.members[] | select(.name == $name) | .id')"; }
 invite() {
-  quorate cluster join-token create --max-uses 9 --json > minted.json
+  quorate host add --count 9 --json > minted.json
   keep INVITATION "$(jq -r .invitation minted.json)"; keep JOIN_TOKEN "$(jq -r .plaintext minted.json)"; keep PIN "$(jq -r .caFingerprint minted.json)"
 }
-snapshot() { keep SNAPSHOT "$(quorate backup create --replica quorate-0 --wait --json | jq -r 'first(.. | .result?.name // empty)')"; }
+snapshot() { keep SNAPSHOT "$(quorate cluster backup create --replica quorate-0 --wait --json | jq -r 'first(.. | .result?.name // empty)')"; }
 wipe() { systemctl stop quorated; rm -rf /var/lib/quorate; : > /etc/quorate/quorate.yaml; }
 `;
 

@@ -107,7 +107,7 @@ describe.skipIf(!hasAcmePrograms)('ACME certificates', { timeout: 2 * TIMEOUT_MS
     expectSuccess('set', await set(NAMES.join(' '), ' --email ops@example.net'));
     await waitUntilServed(`n1.${zone}`);
     expect(pebble.countOrders()).toBe(1);
-    const list = expectSuccess('list', await getCluster().replica(0).quorate(['certificate', 'list']));
+    const list = expectSuccess('list', await getCluster().replica(0).quorate(['cluster', 'certificate', 'list']));
     expect(list.stdout.match(/ acme /g)).toHaveLength(3);
     expectSuccess('the same settings', await set(NAMES.toReversed().join(' '), ' --email ops@example.net'));
     expect(pebble.countOrders()).toBe(1);
@@ -136,7 +136,10 @@ describe.skipIf(!hasAcmePrograms)('ACME certificates', { timeout: 2 * TIMEOUT_MS
       ['--ca-file', path.join(cluster.dir, 'root.crt')],
     ]) {
       const env = childEnv({ QUORATE_TOKEN: cluster.adminToken() });
-      expectSuccess(trust.join(' '), await runCommand([...cli, ...trust, 'whoami'], { env, timeoutMs: TIMEOUT_MS }));
+      expectSuccess(
+        trust.join(' '),
+        await runCommand([...cli, ...trust, 'account', 'show'], { env, timeoutMs: TIMEOUT_MS }),
+      );
     }
   });
 

@@ -92,8 +92,8 @@ describe('alerts', () => {
     expect((await alert('channel test mail')).stderr).toMatch(/HOST_UNREACHABLE.*wrong password/);
     expectSuccess('quorate alert channel set', await alert(`channel set mail ${mail}`, 'word'));
     expectSuccess(
-      'quorate cluster-key rotate',
-      await getCluster().replica(0).quorate(['cluster-key', 'rotate', '--yes']),
+      'quorate cluster rotate --key',
+      await getCluster().replica(0).quorate(['cluster', 'rotate', '--key', '--yes']),
     );
     await waitUntilResolved();
     requests.length = 0;

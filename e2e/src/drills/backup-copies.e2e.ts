@@ -68,8 +68,8 @@ describe('cluster backup copies', () => {
     for (const replica of cluster.replicas) configureBackupDir(replica);
     const first = await cluster.bootstrap();
     expectSuccess(
-      'quorate backup create',
-      await first.quorate(['backup', 'create', '--replica', first.name, '--wait']),
+      'quorate cluster backup create',
+      await first.quorate(['cluster', 'backup', 'create', '--replica', first.name, '--wait']),
     );
     name = readdirSync(backupDir(first)).find((member) => member.endsWith('.db')) ?? '';
     const snapshot = await waitFor(
@@ -119,7 +119,10 @@ describe('cluster backup copies', () => {
         [second.name, third.name],
       ]);
       const to = path.join(cluster.dir, `from-${via.name}.db`);
-      expectSuccess('quorate backup download', await via.quorate(['backup', 'download', name, '--to', to]));
+      expectSuccess(
+        'quorate cluster backup download',
+        await via.quorate(['cluster', 'backup', 'download', name, '--to', to]),
+      );
       expect(sha256(to)).toBe(snapshot.sha256);
     }
   });
@@ -156,8 +159,17 @@ describe('cluster backup copies', () => {
       description: 'the object store to hold the only copy',
     });
     expectSuccess(
-      'quorate backup fetch',
-      await second.quorate(['backup', 'fetch', name, '--replica', second.name, '--wait']),
+      'quorate cluster backup import --from-object-store',
+      await second.quorate([
+        'cluster',
+        'backup',
+        'import',
+        '--from-object-store',
+        name,
+        '--replica',
+        second.name,
+        '--wait',
+      ]),
     );
     await waitFor(async () => verifiedReplicas(await getSnapshot(first)).length === 3, {
       timeoutMs: VERIFY_TIMEOUT_MS,
@@ -181,8 +193,11 @@ describe('cluster backup copies', () => {
         description: 'the killed replica to be unreachable',
       },
     );
-    expect((await first.quorate(['backup', 'delete', name, '--yes'])).code).not.toBe(0);
-    expectSuccess('quorate backup delete', await first.quorate(['backup', 'delete', name, '--yes', '--force']));
+    expect((await first.quorate(['cluster', 'backup', 'delete', name, '--yes'])).code).not.toBe(0);
+    expectSuccess(
+      'quorate cluster backup delete',
+      await first.quorate(['cluster', 'backup', 'delete', name, '--yes', '--force']),
+    );
     third.start();
     await third.waitReady();
     await waitFor(

@@ -57,8 +57,8 @@ describe('CA rotation on three replicas', () => {
     const stop = keepWriting(writes, cluster.replicas);
     const startedAt = performance.now();
     const started = expectSuccess(
-      'quorate ca rotate start',
-      await cluster.replica(1).quorate(['ca', 'rotate', 'start', '--yes', '--no-wait', '--json']),
+      'quorate cluster rotate --ca',
+      await cluster.replica(1).quorate(['cluster', 'rotate', '--ca', '--yes', '--no-wait', '--json']),
     );
     const { result: rotation } = TaskSchema.parse(JSON.parse(started.stdout));
     await waitFor(() => !victim.isRunning(), {
@@ -111,8 +111,8 @@ describe('CA rotation on three replicas', () => {
     const cluster = getCluster();
     const pids = cluster.replicas.map((replica) => replica.pid());
     const done = expectSuccess(
-      'quorate cluster-key rotate',
-      await cluster.replica(2).quorate(['cluster-key', 'rotate', '--yes', '--json'], { timeoutMs: 50_000 }),
+      'quorate cluster rotate --key',
+      await cluster.replica(2).quorate(['cluster', 'rotate', '--key', '--yes', '--json'], { timeoutMs: 50_000 }),
     );
     const { state, result: rotation } = TaskSchema.parse(JSON.parse(done.stdout));
     expect(state).toBe('succeeded');
@@ -131,8 +131,8 @@ describe('CA rotation on three replicas', () => {
     const cluster = getCluster();
     const { caFingerprint } = await cluster.status(cluster.replica(0));
     expectSuccess(
-      'quorate restore apply',
-      await cluster.replica(0).quorate(['restore', 'apply', snapshot, '--yes'], { timeoutMs: 100_000 }),
+      'quorate cluster restore apply',
+      await cluster.replica(0).quorate(['cluster', 'restore', 'apply', snapshot, '--yes'], { timeoutMs: 100_000 }),
     );
     const id = (await restoreStatus(cluster.replica(0)))?.id ?? '';
     expect(new Set(await waitForRestoreOutcome(cluster.replicas, id))).toEqual(new Set(['done']));

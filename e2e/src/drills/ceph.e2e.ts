@@ -84,7 +84,7 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
     await getCluster().bootstrap();
     for (const name of ['a', 'b']) hosts.set(name, await nodeHosts.add(getCluster(), name));
     await waitForNodes();
-    const documented = findCommand(readDocumentedCommands(), 'quorate pool create ceph').slice('quorate '.length);
+    const documented = findCommand(readDocumentedCommands(), 'quorate storage create ceph').slice('quorate '.length);
     await cli(documented.replace(/10\.0\.0\.5 .*/, `${ceph.connection.monitors} ${toKeyOptions(ceph.connection)}`));
   });
 
@@ -228,7 +228,7 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
     await cli('image create template --vm golden');
     await type(await create('child', { image: 'template', node: 'b' }), 'D', 'disk 1');
     await ceph.run('rbd', 'create', '--size=1M', `${ceph.pool}/foreign`);
-    expect(await cli('pool scan ceph --wait')).toContain('1 new, 0 missing');
+    expect(await cli('storage scan ceph --wait')).toContain('1 new, 0 missing');
     await Promise.all(['golden', 'twin', 'child'].map(remove));
     await cli('image delete template --yes');
     expect(await ceph.run('rbd', 'ls', ceph.pool)).not.toMatch(/golden|twin|child|template/);
@@ -236,8 +236,8 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
 
   it('backs up a running and a stopped VM, and restores it', async () => {
     const pid = await create('saved', { tpm: true, cloudInit: { user: 'ada' } });
-    await cli('node trust b');
-    const backUp = (option: string) => cli(`vm backup create saved --node b --pool local${option}`);
+    await cli('host set --trust b');
+    const backUp = (option: string) => cli(`backup create saved --node b --pool local${option}`);
     await backUp(' --no-verify');
     await type(pid, 'CCW', 'disk 2');
     await backUp('');
@@ -246,9 +246,9 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
     await backUp(' --no-verify');
     const [stopped, running] = ListVmBackupsOutputSchema.parse(await replica().query('vmBackups.list', {})).backups;
     expect(running).toMatchObject({ isIncremental: true });
-    await cli(`vm backup restore ${stopped?.id} --name restored --pool ceph --start`);
+    await cli(`restore ${stopped?.id} --name restored --pool ceph --start`);
     await type(await waitForPid('restored'), 'D', 'disk 3');
-    await cli(`vm backup restore ${running?.id} --in-place --start --yes`);
+    await cli(`restore ${running?.id} --in-place --start --yes`);
     await type(await waitForPid('saved'), 'D', 'disk 2');
     await Promise.all(['saved', 'restored'].map(remove));
     expect(await listImages('saved')).toEqual([]);
@@ -278,11 +278,11 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
     const readStatus = async () => JSON.stringify(await replica().query('cluster.status', undefined));
     await expect.poll(readStatus, POLL).toContain('Ceph rejected the user or its key');
     const next = await ceph.createUser('next');
-    expect(await cli(`pool set ceph ${toKeyOptions(next)}`)).toContain('client.next');
+    expect(await cli(`storage set ceph ${toKeyOptions(next)}`)).toContain('client.next');
     await expect.poll(readStatus, POLL).not.toContain('POOL_UNUSABLE');
     const pid = await create('rekeyed');
     await type(pid, 'CW', 'disk 1');
-    const outputs = [readFileSync(`/proc/${pid}/cmdline`, 'utf8'), await cli('pool show ceph -o json')];
+    const outputs = [readFileSync(`/proc/${pid}/cmdline`, 'utf8'), await cli('storage show ceph -o json')];
     expect(outputs.join()).not.toContain(next.secret);
     // This covers the logs, the nodes' records, and etcd's data with its jobs and audit entries.
     const args = ['-rlF', '-D', 'skip', '-e', next.secret, '-e', ceph.connection.secret];

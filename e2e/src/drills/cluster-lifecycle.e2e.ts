@@ -154,12 +154,12 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
     );
     await waitUntilHoldEnds(first());
   };
-  const restore = () => quorate(`restore apply ${snapshot} --yes`).then(waitForRestoreDone);
+  const restore = () => quorate(`cluster restore apply ${snapshot} --yes`).then(waitForRestoreDone);
   const undoRestore = async () =>
-    quorate(`restore undo ${(await restoreStatus(first()))?.id} --yes`).then(waitForRestoreDone);
+    quorate(`cluster restore undo ${(await restoreStatus(first()))?.id} --yes`).then(waitForRestoreDone);
   const takeSnapshot = async (): Promise<void> => {
-    await quorate('backup create --replica quorate-0 --wait');
-    snapshot = JSON.parse(await quorate('backup list --json')).snapshots[0].name;
+    await quorate('cluster backup create --replica quorate-0 --wait');
+    snapshot = JSON.parse(await quorate('cluster backup list --json')).snapshots[0].name;
   };
 
   it('are set up', async () => {
@@ -188,7 +188,7 @@ describe.runIf(hasQemu())('a VM, a job, a key watch and a file', { timeout: 240_
   });
 
   it('survive a CA rotation', async () => {
-    await quorate('ca rotate start --yes');
+    await quorate('cluster rotate --ca --yes');
     await checkEverything('rotation');
   });
 

@@ -61,13 +61,14 @@ describe('continuous backup', () => {
   it('is enabled through the backup policy and starts with its own base snapshot', { timeout: 120_000 }, async () => {
     const first = await getCluster().bootstrap();
     token = getCluster().adminToken();
-    const command = `backup policy set --s3-endpoint ${objects.config.endpoint} --s3-bucket drill --s3-access-key-id S3RVER --s3-secret-stdin --s3-continuous yes`;
+    const command = `cluster backup policy set --s3-endpoint ${objects.config.endpoint} --s3-bucket drill --s3-access-key-id S3RVER --s3-secret-stdin --s3-continuous yes`;
     const setUpBucket = () => first.quorate(command.split(' '), { stdin: 'S3RVER\n' });
     expect((await setUpBucket()).stderr).toContain('RECOVERY_KIT_REQUIRED');
     writeFileSync(testFile('passphrase'), 'a passphrase that is long enough for a kit\n');
     expectSuccess(
-      'quorate recovery-kit create',
+      'quorate cluster recovery-kit create',
       await first.quorate([
+        'cluster',
         'recovery-kit',
         'create',
         '--to',
@@ -76,11 +77,13 @@ describe('continuous backup', () => {
         testFile('passphrase'),
       ]),
     );
-    expectSuccess('quorate backup policy set', await setUpBucket());
+    expectSuccess('quorate cluster backup policy set', await setUpBucket());
     await expect
       .poll(() => getContinuousStatus(first), POLL)
       .toMatchObject({ base: expect.any(String), problem: null });
-    expect((await first.quorate(['backup', 'status'])).stdout).toMatch(/continuous backup .* up to .* behind/);
+    expect((await first.quorate(['cluster', 'backup', 'status'])).stdout).toMatch(
+      /continuous backup .* up to .* behind/,
+    );
   });
 
   it('fails over when the uploading replica dies, and continues until all replicas are destroyed', {
@@ -92,7 +95,7 @@ describe('continuous backup', () => {
     const uploader = voters().find((replica) => replica.name === name);
     const otherVoter = voters().find((replica) => replica.name !== name);
     // Test the worst case, in which the uploading replica is also the leader.
-    await uploader?.quorate(['cluster', 'leader', 'transfer', uploader.name, '--yes']);
+    await uploader?.quorate(['cluster', 'leader', '--transfer', uploader.name, '--yes']);
     await uploader?.killAll();
     const killedAtMs = Date.now();
     await expect
@@ -147,7 +150,7 @@ describe('continuous backup', () => {
     expect(
       lost.filter((atMs) => atMs < Math.max(destroyedAtMs - MAX_DATA_LOSS_MS, Date.parse(changes.completeAt))),
     ).toEqual([]);
-    expectSuccess('quorate audit verify', await fresh.quorate(['audit', 'verify']));
+    expectSuccess('quorate cluster audit verify', await fresh.quorate(['cluster', 'audit', 'verify']));
     await expect
       .poll(() => getContinuousStatus(fresh), POLL)
       .toMatchObject({ place: expect.stringContaining('#g2-'), problem: null });

@@ -86,7 +86,7 @@ describe('replicated files', () => {
   it('are copied and deleted by a replica that was down', async () => {
     await expect.poll(() => copyCounts(1), POLL).toEqual({ 'image.iso': 2, pieced: 2 });
     await runCli(1, 'file delete image.iso --yes');
-    await runCli(1, 'backup create --replica quorate-1 --wait');
+    await runCli(1, 'cluster backup create --replica quorate-1 --wait');
     await runCli(1, `file put ${localFile('late', late)}`);
     expect(existsSync(copyPath(0, image))).toBe(true);
     replicaAt(0).start();
@@ -124,8 +124,8 @@ describe('replicated files', () => {
   });
 
   it('survive a restore of a snapshot from before their upload', { timeout: 120_000 }, async () => {
-    const [snapshot] = JSON.parse(await runCli(1, 'backup list --json')).snapshots;
-    await runCli(1, `restore apply ${snapshot.name} --yes`);
+    const [snapshot] = JSON.parse(await runCli(1, 'cluster backup list --json')).snapshots;
+    await runCli(1, `cluster restore apply ${snapshot.name} --yes`);
     await expect
       .poll(() => listFiles(0), POLL)
       .toMatchObject([

@@ -46,7 +46,7 @@ describe.runIf(hasQemu() && existsSync(DEBIAN_IMAGE) && canRunOverlay())('a Debi
     const readLog = async () => JSON.stringify(await replica().query('vms.consoleLog', { name: 'web' }));
     await expect.poll(readLog, { ...POLL, timeout: STEP_MS }).toContain('login:');
     await expect.poll(() => tryRun(ssh('whoami; exit 7')), POLL).toMatchObject({ stdout: 'ada\n', code: 7 });
-    const { entries } = JSON.parse(await run('quorate audit list --action vms.tunnel --json'));
+    const { entries } = JSON.parse(await run('quorate cluster audit list --action vms.tunnel --json'));
     expect(JSON.parse(entries[0].input)).toEqual({ name: 'web', port: 22 });
   });
 
@@ -62,16 +62,18 @@ describe.runIf(hasQemu() && existsSync(DEBIAN_IMAGE) && canRunOverlay())('a Debi
     expect(await run(ssh('resolvectl domain eth1'))).toContain('corp.example');
   });
 
-  it('works with scp through "quorate ssh-config"', async () => {
-    await run(`{ cat ssh-defaults; quorate ssh-config; } >ssh-config
+  it('works with scp through "quorate ssh --config"', async () => {
+    await run(`{ cat ssh-defaults; quorate ssh --config; } >ssh-config
       head -c 5000000 /dev/urandom >sent
       scp -F ssh-config sent web.quorate:
       scp -F ssh-config web.quorate:sent received
       cmp sent received`);
   });
 
-  it('is configured by Ansible through "quorate inventory"', async () => {
-    writeFileSync(file('quorate.sh'), '#!/bin/sh\nexec quorate inventory --all-projects "$@"\n', { mode: 0o700 });
+  it('is configured by Ansible through "quorate export --ansible"', async () => {
+    writeFileSync(file('quorate.sh'), '#!/bin/sh\nexec quorate export --ansible --all-projects "$@"\n', {
+      mode: 0o700,
+    });
     await run('quorate project create shop; quorate vm create web.shop --image tiny --memory 16M --label app=web');
     // The selected project has a VM of the same name, which must not receive the connection.
     const settings = `QUORATE_PROJECT=shop LC_ALL=C.UTF-8 ANSIBLE_SSH_ARGS='-F ssh-defaults' ANSIBLE_PIPELINING=1`;
@@ -82,18 +84,20 @@ describe.runIf(hasQemu() && existsSync(DEBIAN_IMAGE) && canRunOverlay())('a Debi
     expect(await run('QUORATE_PROJECT=shop ssh -F ssh-config web.quorate cat role')).toBe('default/web');
   });
 
-  it('serves "quorate port-forward", and a load balancer in its second network', async () => {
-    const forward = start('forward.log', 'quorate port-forward web :22');
+  it('serves "quorate vm port-forward", and a load balancer in its second network', async () => {
+    const forward = start('forward.log', 'quorate vm port-forward web :22');
     await expect.poll(forward.output, POLL).toContain('Forwarding');
     const port = /:(\d+) to/.exec(forward.output())?.[1];
     expect(await run(`ssh -F ssh-defaults -p ${port} ada@127.0.0.1 hostname`)).toBe('web');
-    await run('quorate load-balancer create login --network backend --selector app=web --port 22 --publish 30022');
+    await run(
+      'quorate network load-balancer create login --network backend --selector app=web --port 22 --publish 30022',
+    );
     const login = `ssh -F ssh-defaults -p 30022 ada@${replica(1).address.host} 'getent hosts login'`;
     await expect.poll(() => run(login), POLL).toContain('login.backend.internal');
   });
 
   it('keeps an SSH session through a live migration, behind a security group', async () => {
-    await run(`quorate security-group create web --selector app=web --inbound 'tcp:22 from proxy'`);
+    await run(`quorate network security-group create web --selector app=web --inbound 'tcp:22 from proxy'`);
     const session = start('session.log', ssh('mkfifo message; echo waiting; cat message'));
     await expect.poll(session.output, POLL).toContain('waiting');
     await run(`quorate vm migrate web ${replica(1).name} --live-only; ${ssh('echo migrated >message')}`);

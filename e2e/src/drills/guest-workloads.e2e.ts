@@ -75,7 +75,7 @@ describe.runIf(canRun)('workloads in Debian guests', { timeout: STEP_MS }, () =>
     await run(`ssh-keygen -q -t ed25519 -N '' -f key
       quorate image create debian --file ${IMAGE}
       quorate image create tiny-linux --file ${CLIENT_IMAGE}
-      quorate security-group create web --selector app=web \\
+      quorate network security-group create web --selector app=web \\
         --inbound 'tcp:22 from proxy' --inbound 'tcp:80 from network' --inbound 'vrrp from app=web'
       quorate vm create primary ${options} --node ${replica(0).name} --network default,allow-address=${VIP}
       quorate vm create standby ${options} --node ${replica(1).name}

@@ -74,12 +74,12 @@ describe.runIf(hasQemu())('a suspension of HA', { timeout: 240_000 }, () => {
     await Promise.all(nodes.map((name) => vmApi().waitForNodeState(name, 'ready')));
     const pool = path.join(cluster.dir, 'pool');
     mkdirSync(pool);
-    await quorate('pool', 'create', 'shared', '--node', a.name, '--node', b.name, '--path', pool, '--shared');
+    await quorate('storage', 'create', 'shared', '--node', a.name, '--node', b.name, '--path', pool, '--shared');
     await vmApi().createVm('db', { ...TINY_GUEST, node: b.name, nics: [], ha: true });
     await waitForProcess(b.name);
     backup = await saveSnapshot(cluster, backupDir);
 
-    expect((await quorate('ha', 'suspend', '--reason', 'new switch')).stdout).toContain('HA is suspended');
+    expect((await quorate('cluster', 'ha', '--suspend', '--reason', 'new switch')).stdout).toContain('HA is suspended');
     await expectChecks().toContain('HA_SUSPENDED');
   });
 
@@ -129,14 +129,14 @@ describe.runIf(hasQemu())('a suspension of HA', { timeout: 240_000 }, () => {
     const others = getCluster().replicas.slice(1);
     // The frozen agents stay disarmed, so the VM survives although the old data has no hold.
     for (const host of [a, b]) host.agent().signal('SIGSTOP');
-    await quorate('ha', 'resume', '--no-wait');
+    await quorate('cluster', 'ha', '--resume', '--no-wait');
     await Promise.all(others.map((other) => other.killAll()));
     await replica().stop();
     const args = ['recover', 'apply', '--confirm', 'quorate-0-g4', '--config', replica().configFile];
     expectSuccess('quorated recover apply', await replica().quorated(args, { timeoutMs: 60_000 }));
     replica().start();
     await expectStates().toBe('resuming unknown unknown');
-    await quorate('ha', 'suspend', '--no-wait');
+    await quorate('cluster', 'ha', '--suspend', '--no-wait');
     await acceptRestore(replica());
     for (const host of [a, b]) host.agent().signal('SIGCONT');
     await waitUntilHoldEnds(replica());
@@ -146,7 +146,7 @@ describe.runIf(hasQemu())('a suspension of HA', { timeout: 240_000 }, () => {
 
   it('ends for a node only when that node has re-armed', async () => {
     a.agent().signal('SIGSTOP');
-    await quorate('ha', 'resume', '--no-wait');
+    await quorate('cluster', 'ha', '--resume', '--no-wait');
     await expectStates().toBe('resuming rearming armed');
     await expectChecks().toContain('HA_NODE_NOT_REARMED');
     await outlastLease();
@@ -167,15 +167,15 @@ describe.runIf(hasQemu())('a suspension of HA', { timeout: 240_000 }, () => {
   });
 
   it('fails over the VM of a dead node after an administrator has confirmed that it is off', async () => {
-    await quorate('ha', 'suspend');
+    await quorate('cluster', 'ha', '--suspend');
     await b.kill();
     await vmApi().waitForNodeState(b.name, 'not-ready');
     await outlastLease();
     expect((await vmApi().vmStatus('db')).node).toBe(b.name);
-    await quorate('ha', 'confirm-off', b.name, '--yes');
+    await quorate('host', 'confirm-off', b.name, '--yes');
     await waitForProcess(a.name);
     b.start();
     await expectStates().toBe('suspended disarmed disarmed');
-    expect((await quorate('ha', 'resume')).stdout).toContain('HA is armed');
+    expect((await quorate('cluster', 'ha', '--resume')).stdout).toContain('HA is armed');
   });
 });

@@ -80,11 +80,11 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
     mkdirSync(pool);
     await vmApi().createSharedPool('shared', { path: pool, nodes: ['worker', first().name] });
     await vmApi().trustNodes(['worker']);
-    await quorate('node', 'label', 'worker', 'rack=7');
+    await quorate('host', 'set', 'worker', '--label', 'rack=7');
     for (const name of ['db', 'scratch']) await createVm(name, { node: 'worker' });
     await createVm('files', { node: 'worker', pool: 'shared' });
-    await quorate('vm', 'backup', 'create', 'db', '--node', first().name, '--no-verify');
-    await quorate('vm', 'backup', 'create', 'scratch', '--node', 'worker', '--no-verify');
+    await quorate('backup', 'create', 'db', '--node', first().name, '--no-verify');
+    await quorate('backup', 'create', 'scratch', '--node', 'worker', '--no-verify');
     for (const name of ['worker', cluster.replica(2).name])
       await expect(first().mutate('hostReplacements.start', { name, confirm: name })).rejects.toThrow('HOST_ONLINE');
 
@@ -135,7 +135,7 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
 
   it('restores the VMs as themselves, and keeps the record of a VM without a backup', async () => {
     const { id } = (await vmApi().vm('db')).metadata;
-    const finish = (...args: string[]) => first().quorate(['host', 'replacement', 'finish', 'worker', ...args]);
+    const finish = (...args: string[]) => first().quorate(['host', 'replace', '--finish', 'worker', ...args]);
     expect((await finish()).stderr).toContain('--restore-vms');
     expectSuccess('finish', await finish('--no-restore-vms'));
     expect(await getVmStates()).toEqual({ db: 'missing', files: 'missing', scratch: 'missing' });
@@ -144,7 +144,7 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
     expect(expectSuccess('finish', await finish('--restore-vms')).stdout).toContain('VM scratch was not restored');
     await expect.poll(getVmStates, POLL_OPTIONS).toEqual({ db: 'running', files: 'running', scratch: 'missing' });
     expect(await vmApi().vm('db')).toMatchObject({ metadata: { id }, status: { node: 'worker' } });
-    await quorate('vm', 'backup', 'create', 'files', '--node', 'worker', '--no-verify');
+    await quorate('backup', 'create', 'files', '--node', 'worker', '--no-verify');
     await quorate('vm', 'delete', 'scratch', '--yes');
     expect(await first().query('hostReplacements.list')).toEqual({ items: [] });
   });
@@ -164,9 +164,9 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
     const victim = cluster.replica(2);
     const { name } = victim;
     const oldId = (await getMember(name))?.id;
-    await quorate('node', 'label', name, 'rack=9');
+    await quorate('host', 'set', name, '--label', 'rack=9');
     await createVm('web', { node: name });
-    await quorate('vm', 'backup', 'create', 'web', '--node', name, '--no-verify');
+    await quorate('backup', 'create', 'web', '--node', name, '--no-verify');
     await coordinator.killAll();
     coordinator.start({ env: { QUORATE_FAILPOINT: 'host-replacement.vacated' } });
     await coordinator.waitReady();
@@ -174,7 +174,7 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
     await powerOff(victim);
     await waitForPlan(name);
     // The leader removes the old host.
-    await first().quorate(['cluster', 'leader', 'transfer', coordinator.name]);
+    await first().quorate(['cluster', 'leader', '--transfer', coordinator.name]);
     await expect.poll(async () => (await getMember(coordinator.name))?.isLeader, POLL_OPTIONS).toBe(true);
     await expect.poll(() => coordinator.query('hostReplacements.plan', { name }), POLL_OPTIONS).toBeDefined();
     await expect(coordinator.mutate('hostReplacements.start', { name, confirm: name })).rejects.toThrow();
@@ -201,7 +201,7 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
     await expectState(name).toBe('joined');
     const pool = path.join('data', 'node', 'pools');
     cpSync(path.join(oldDir, pool), path.join(victim.dir, pool), { recursive: true });
-    const { stdout } = await quorate('host', 'replacement', 'finish', name, '--restore-vms');
+    const { stdout } = await quorate('host', 'replace', '--finish', name, '--restore-vms');
     expect(stdout).toContain('VM web uses its existing disks');
     expect(await listBackedUpVms()).toContain('web');
     expect(await getVmStates()).toMatchObject({ web: 'running' });
@@ -213,7 +213,7 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
   it('replaces a standby that is not a node with a standby', async () => {
     const standby = getCluster().replica(3);
     const env = { QUORATE_NODE__ENABLED: 'false' };
-    const { invitation } = JSON.parse((await quorate('cluster', 'join-token', 'create', '--standby', '--json')).stdout);
+    const { invitation } = JSON.parse((await quorate('host', 'add', '--standby', '--json')).stdout);
     expectSuccess('quorated join', await joinBlank(standby, invitation));
     standby.start({ env });
     await expect.poll(() => getMember(standby.name), POLL_OPTIONS).toMatchObject({ role: 'standby', phase: 'ready' });
@@ -224,7 +224,7 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
     expectSuccess('quorated join', await joinBlank(standby, started.invitation));
     standby.start({ env });
     await expectState(standby.name).toBe('joined');
-    await quorate('host', 'replacement', 'finish', standby.name);
+    await quorate('host', 'replace', '--finish', standby.name);
     expect(await getMember(standby.name)).toMatchObject({ role: 'standby' });
     await expectState(standby.name).toBe('finished');
   });

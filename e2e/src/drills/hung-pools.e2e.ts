@@ -40,7 +40,7 @@ describe.runIf(canHangMounts && hasQemu())('hung storage', { timeout: 180_000 },
   };
   const expectIsolation = async (): Promise<void> => {
     await expect.poll(readStatus, POLL).toContain('storage pool nas0 did not respond');
-    await expect.poll(() => cli('backup status -o json'), POLL).toContain('BACKUP_DIR_UNUSABLE');
+    await expect.poll(() => cli('cluster backup status -o json'), POLL).toContain('BACKUP_DIR_UNUSABLE');
     expect(readWaits(replica().pid() ?? 0)).not.toMatch(/fuse|request_wait_answer/);
     expect([...pids].filter(([, pid]) => !isAlive(pid))).toEqual([]);
   };
@@ -59,24 +59,24 @@ describe.runIf(canHangMounts && hasQemu())('hung storage', { timeout: 180_000 },
     for (const name of [...HUNG_POOLS, 'healthy', 'backups']) {
       const mount = await createHangingMount(path.join(getCluster().dir, name));
       mounts.set(name, mount);
-      if (name === 'backups') await cli(`backup policy set --dir ${mount.path}/cluster`);
+      if (name === 'backups') await cli(`cluster backup policy set --dir ${mount.path}/cluster`);
       else await api().createSharedPool(name, { path: mount.path, nodes });
     }
     await create('affected', { pool: 'nas0', ha: true });
     await create('bystander', { pool: 'healthy', ha: true });
     await cli('vm disk add affected 16M');
-    await cli('vm backup create bystander --pool nas1');
-    await cli('backup create --wait');
+    await cli('backup create bystander --pool nas1');
+    await cli('cluster backup create --wait');
   });
 
   it('fails only the requests that need the hung mounts, and names the pool in the alert', async () => {
     for (const mount of listHanging()) mount.hang();
-    const failing = ['vm backup create bystander --pool nas1', 'vm backup create affected --pool healthy'].map(tryCli);
+    const failing = ['backup create bystander --pool nas1', 'backup create affected --pool healthy'].map(tryCli);
     await Promise.all(Array.from({ length: 20 }, () => replica().query('pools.list', {})));
     await create('local', { pool: 'local' });
     for (const { stderr } of await Promise.all(failing)) expect(stderr).toContain('POOL_UNUSABLE');
     await expectIsolation();
-    await cli('vm backup create bystander --pool healthy');
+    await cli('backup create bystander --pool healthy');
     expect((await tryCli('vm snapshot create affected first')).stderr).toContain('POOL_UNUSABLE');
     await expect(create('rejected', { pool: 'nas2' })).rejects.toThrow(/nas2/);
     for (const node of [replica().name, 'other'])
@@ -102,7 +102,7 @@ describe.runIf(canHangMounts && hasQemu())('hung storage', { timeout: 180_000 },
     for (const mount of listHanging()) mount.resume();
     await expect.poll(readStatus, POLL).not.toContain('POOL_UNUSABLE');
     await cli('vm snapshot create affected first');
-    await cli('backup create --wait');
+    await cli('cluster backup create --wait');
     for (const [name, pid] of pids) expect(await api().vmStatus(name)).toMatchObject({ state: 'running', pid });
   });
 });

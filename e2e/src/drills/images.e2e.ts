@@ -88,13 +88,13 @@ describe.skipIf(!hasQemu())('images', { timeout: 240_000 }, () => {
 
   it('does not delete the pool or the node that has the last copy', async () => {
     mkdirSync(localPath('fast'));
-    await runCli(`pool create fast --node quorate-1 --path ${localPath('fast')}`);
+    await runCli(`storage create fast --node quorate-1 --path ${localPath('fast')}`);
     await runCli('image copy os --node quorate-1 --pool fast');
     for (const copy of listCopies('os')) rmSync(copy);
-    expect((await quorate('pool delete fast --yes')).stderr).toContain('only copy of these images: os');
+    expect((await quorate('storage delete fast --yes')).stderr).toContain('only copy of these images: os');
     await getCluster().replica(1).stop();
     await expect.poll(() => runCli('node list'), POLL).toMatch(/quorate-1 +not.ready/);
-    expect((await quorate('node delete quorate-1 --yes')).stderr).toContain('only copy of these images: os');
+    expect((await quorate('host remove quorate-1 --yes')).stderr).toContain('only copy of these images: os');
   });
 
   it('never uses a file that has changed on the server', async () => {

@@ -89,8 +89,8 @@ describe('adopting a host', () => {
       '--yes',
     ];
     const added = expectSuccess(
-      'quorate cluster member add',
-      await first.quorate(['cluster', 'member', 'add', ...args], { timeoutMs: 60_000 }),
+      'quorate host add',
+      await first.quorate(['host', 'add', ...args], { timeoutMs: 60_000 }),
     );
     expect(added.stdout).toContain('quorate-1 joined the cluster as a voter');
     await cluster.waitVoters(first, ['quorate-0', 'quorate-1']);
@@ -134,7 +134,7 @@ describe('adopting a host', () => {
       '--yes',
       '--json',
     ];
-    const command = await freshHost.quorate(['cluster', 'member', 'add', ...args], { timeoutMs: 60_000 });
+    const command = await freshHost.quorate(['host', 'add', ...args], { timeoutMs: 60_000 });
     expect(ProblemSchema.parse(JSON.parse(command.stderr))).toMatchObject({
       code: 'HOST_REFUSED',
       data: { host: { code: 'JOIN_LOCAL_DATA' } },

@@ -41,7 +41,7 @@ describe('the key-value store and diagnostics', () => {
   });
 
   it('shows each host and its logs through any replica', async () => {
-    const { hosts } = HostsOutputSchema.parse(JSON.parse(await runCli(0, 'debug hosts --json')));
+    const { hosts } = HostsOutputSchema.parse(JSON.parse(await runCli(0, 'host list --load --json')));
     expect(
       hosts.map(({ vitals }) => [
         vitals?.roundTrips.length,
@@ -49,8 +49,8 @@ describe('the key-value store and diagnostics', () => {
         vitals?.disks.length,
       ]),
     ).toEqual(Array(3).fill([2, true, 1]));
-    expect(await runCli(0, 'debug logs quorate-2 --text name=quorate-2')).toMatch(/Z {2}info {3}ready /);
-    expect(await runCli(1, 'debug logs quorate-2 --etcd --text leader')).toContain('elected leader');
+    expect(await runCli(0, 'host logs quorate-2 --text name=quorate-2')).toMatch(/Z {2}info {3}ready /);
+    expect(await runCli(1, 'host logs quorate-2 --etcd --text leader')).toContain('elected leader');
   });
 
   it('keeps following logs, hosts and keys across a replica restart, and the replica keeps its metrics', async () => {
@@ -67,9 +67,9 @@ describe('the key-value store and diagnostics', () => {
         expectOutput: (pattern: RegExp) => expect.poll(() => printed.join(''), { timeout: 20_000 }).toMatch(pattern),
       };
     };
-    const log = follow(0, 'debug logs quorate-2 --text name=quorate-2 --follow');
-    const hosts = follow(0, 'debug hosts --watch');
-    const keys = follow(2, 'kv watch seen/ --prefix');
+    const log = follow(0, 'host logs quorate-2 --text name=quorate-2 --follow');
+    const hosts = follow(0, 'host list --load --watch');
+    const keys = follow(2, 'kv get --watch seen/ --prefix');
     await runCli(0, 'kv put seen/a 1');
     await Promise.all([
       log.expectOutput(/ ready /),
@@ -177,7 +177,7 @@ describe('the key-value store and diagnostics', () => {
   it('creates a debug bundle without quorum that lists the missing parts and contains no secrets', async () => {
     const last = getCluster().replica(2);
     const file = path.join(getCluster().dir, 'bundle.json');
-    expect(await runCli(2, `debug bundle --to ${file}`)).toContain(
+    expect(await runCli(2, `cluster debug-bundle --to ${file}`)).toContain(
       'skipped log/quorate-0/daemon: replica quorate-0 is not responding',
     );
     const text = readFileSync(file, 'utf8');

@@ -115,8 +115,8 @@ describe('the lab', () => {
     cluster.replica(2).start();
     await cluster.waitVoters(cluster.replica(0), REPLICA_NAMES, 30_000);
     for (const line of [
-      'vm backup wait demo-restored',
-      'vm backup policy delete demo-nightly --yes',
+      'vm wait --restore demo-restored',
+      'backup policy delete demo-nightly --yes',
       ...vms.map(({ metadata }) => `vm delete ${metadata.name} --yes`),
     ])
       expectSuccess(line, await cluster.replica(0).quorate(line.split(' ')));
@@ -124,7 +124,10 @@ describe('the lab', () => {
 
   it('runs every runnable command in the documentation', { timeout: 600_000 }, async () => {
     const cluster = getCluster();
-    const { stdout } = expectSuccess('quorate backup list', await cluster.replica(0).quorate(['backup', 'list']));
+    const { stdout } = expectSuccess(
+      'quorate cluster backup list',
+      await cluster.replica(0).quorate(['cluster', 'backup', 'list']),
+    );
     const snapshots = stdout.match(/quorate-\d\S*\.db/g) ?? [];
     const failed: string[] = [];
     for (const file of RUNNABLE_DOCUMENTS.filter(

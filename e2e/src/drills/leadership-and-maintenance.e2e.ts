@@ -153,7 +153,10 @@ describe('leadership preferences and maintenance', () => {
     expect(errors).toContainEqual(
       expect.stringMatching(/not safe to restart.*(is starting or stopping|is unreachable)/),
     );
-    expectSuccess('quorate cluster reboot-safe', await replica(0).quorate(['cluster', 'reboot-safe', '--wait', '30s']));
+    expectSuccess(
+      'quorate cluster check --reboot',
+      await replica(0).quorate(['cluster', 'check', '--reboot', '--wait', '30s']),
+    );
     const etcdPid = replica(1).etcdPid();
     expect(await member('restart', replica(1).name, '--yes')).toContain('has restarted and is ready');
     expect(replica(1).etcdPid()).not.toBe(etcdPid);
@@ -167,20 +170,20 @@ describe('leadership preferences and maintenance', () => {
   it('rejects restarting a replica as soon as another replica is dead', async () => {
     const { replica } = getCluster();
     expectSuccess(
-      'quorate cluster reboot-safe',
-      await replica(0).quorate(['cluster', 'failover-safe', '--wait', '5s']),
+      'quorate cluster check --reboot',
+      await replica(0).quorate(['cluster', 'check', '--failover', '--wait', '5s']),
     );
     await replica(2).killAll();
     const [reboot, restart] = await Promise.all([
-      replica(0).quorate(['cluster', 'reboot-safe', replica(1).name]),
+      replica(0).quorate(['cluster', 'check', '--reboot', replica(1).name]),
       replica(0).quorate(['cluster', 'member', 'restart', replica(1).name, '--yes']),
     ]);
     expect([reboot.code, restart.code]).toEqual([75, 75]);
     expectSuccess(
-      'quorate cluster reboot-safe for the dead replica',
-      await replica(0).quorate(['cluster', 'reboot-safe', replica(2).name, '--wait', '20s']),
+      'quorate cluster check --reboot for the dead replica',
+      await replica(0).quorate(['cluster', 'check', '--reboot', replica(2).name, '--wait', '20s']),
     );
-    expect((await replica(0).quorate(['cluster', 'reboot-safe', replica(1).name])).stderr).toContain(
+    expect((await replica(0).quorate(['cluster', 'check', '--reboot', replica(1).name])).stderr).toContain(
       'quorate-2 is unreachable',
     );
   });

@@ -75,7 +75,7 @@ describe.runIf(canRun)('HA VMs whose node loses their pool', { timeout: 240_000 
     await api().createSharedPool('nas', { path: pool, nodes: NODES });
     const keyFile = path.join(cluster.dir, 'ceph.key');
     writeFileSync(keyFile, ceph.connection.secret);
-    const args = `pool create ceph --type rbd --node a --node b --ceph-pool vms --monitor ${ceph.connection.monitors} --ceph-user client.quorate --ceph-key-file ${keyFile}`;
+    const args = `storage create ceph --type rbd --node a --node b --ceph-pool vms --monitor ${ceph.connection.monitors} --ceph-user client.quorate --ceph-key-file ${keyFile}`;
     expectSuccess(args, await replica().quorate(args.split(' '), { timeoutMs: POLL.timeout }));
     for (const { name, ...spec } of [
       { name: 'fenced', pool: 'ceph', ha: true },

@@ -48,7 +48,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('manifests', { t
       /kind: (Network|SecurityGroup|LoadBalancer)/.test(text),
     );
     await outputOf('apply -f - --set shop', prerequisites.join('---'));
-    await outputOf(`node cordon ${first.name}`);
+    await outputOf(`host set --unschedulable ${first.name}`);
     await first.stop();
     first.start(dieAt('manifest-after-step'));
     await first.waitReady();
@@ -61,7 +61,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('manifests', { t
     expect(JSON.parse(await outputOf('job list --kind vm.create -o json')).jobs).toHaveLength(3);
     first.start();
     await first.waitReady();
-    await outputOf(`node uncordon ${first.name}`);
+    await outputOf(`host set --schedulable ${first.name}`);
   });
 
   it('serves the data of the database from both web VMs through the load balancer', async () => {
@@ -83,7 +83,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('manifests', { t
   it('stops waiting after a timeout or Ctrl-C, and continues in the next run', async () => {
     const stdin = '{ apiVersion: quorate/v1, kind: VM, metadata: { name: other }, spec: { image: tiny, memory: 16M } }';
     const queue = JSON.parse(await outputOf('job list --kind vm.create -o json')).jobs[0].queue;
-    await outputOf(`queue pause ${queue}`);
+    await outputOf(`job queue set --pause ${queue}`);
     expect(await quorate('apply -f - --wait --timeout 2s', { stdin })).toMatchObject({
       code: 75,
       stderr: expect.stringContaining('timed out waiting for VM other'),
@@ -95,7 +95,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('manifests', { t
       onStdout: () => ctrlC.abort(),
     });
     expect(interrupted).toMatchObject({ code: 130, stderr: expect.stringContaining('Run the same command again') });
-    await outputOf(`queue resume ${queue}`);
+    await outputOf(`job queue set --resume ${queue}`);
     await outputOf('apply -f - --wait', stdin);
     expect(listQemuPids()).toHaveLength(4);
   });

@@ -70,20 +70,22 @@ describe.runIf(hasQemu())('agent-only nodes', { timeout: 180_000 }, () => {
       await vmApi().createVm(`on-${node}`, { ...TINY_GUEST, node, nics: [], ha: true });
     const stayingVm = await vmApi().vmStatus('on-one');
     const leavingVm = await vmApi().vmStatus('on-other');
-    await runCli('backup create --replica quorate-0 --wait');
+    await runCli('cluster backup create --replica quorate-0 --wait');
     await add('late');
-    await runCli('node delete gone --yes');
+    await runCli('host remove gone --yes');
     host('one').agent().signal('SIGKILL');
     await host('one').agent().exited;
     host('one').start();
     host('other').agent().signal('SIGSTOP');
-    await runCli(`restore apply ${JSON.parse(await runCli('backup list --json')).snapshots[0].name} --yes`);
+    await runCli(
+      `cluster restore apply ${JSON.parse(await runCli('cluster backup list --json')).snapshots[0].name} --yes`,
+    );
 
     await Promise.all([vmApi().waitForNodeState('late', 'ready'), vmApi().waitForNodeState('other', 'not-ready')]);
     expect(readNodeFile('late').generation).toBe(2);
     await expect.poll(() => isAlive(leavingVm.pid ?? 0), POLL).toBe(false);
-    expect(await runCli('restore status')).toMatch(/reported\s+their\s+VMs:\s+other\./);
-    await runCli('ha confirm-off other --yes');
+    expect(await runCli('cluster restore status')).toMatch(/reported\s+their\s+VMs:\s+other\./);
+    await runCli('host confirm-off other --yes');
     await vmApi().waitForEvent('on-other', 'vm.restarted');
     await vmApi().waitForEvent('on-other', 'vm.started');
     expect([await vmApi().vmStatus('on-one'), await vmApi().getNodeState('gone')]).toMatchObject([
@@ -96,7 +98,7 @@ describe.runIf(hasQemu())('agent-only nodes', { timeout: 180_000 }, () => {
   it('follow a CA rotation, and a node that missed it rejoins with a new invitation and keeps its key', async () => {
     const before = readNodeFile('other');
     await host('other').kill();
-    await runCli('ca rotate start --yes');
+    await runCli('cluster rotate --ca --yes');
     const ca = new X509Certificate(readFileSync(path.join(getCluster().replica(0).dataDir, 'ca/cluster-ca.crt')));
     const isSignedByNewCa = (name: string): boolean =>
       new X509Certificate(readNodeFile(name).certPem.split(/(?=-----BEGIN)/)[1]).verify(ca.publicKey);

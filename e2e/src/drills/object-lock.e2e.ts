@@ -73,19 +73,23 @@ describe.skipIf(!hasQemu() || !hasSeaweedFs())('S3 Object Lock', { timeout: 180_
     await helpers().waitForNodeState('old', 'ready');
     await expect.poll(listCheckCodes, POLL).toContain('BACKUP_LOCK_FAILING');
     await runCli(
-      `backup policy set --s3-endpoint ${store.config.endpoint} --s3-bucket ${Bucket} --s3-access-key-id ${store.config.access_key_id} --s3-secret-stdin --s3-continuous yes --skip-recovery-kit`,
+      `cluster backup policy set --s3-endpoint ${store.config.endpoint} --s3-bucket ${Bucket} --s3-access-key-id ${store.config.access_key_id} --s3-secret-stdin --s3-continuous yes --skip-recovery-kit`,
     );
     writeFileSync(localPath('passphrase'), 'a passphrase that is long enough for a kit\n');
-    await runCli(`recovery-kit create --to ${localPath('kit.age')} --passphrase-file ${localPath('passphrase')}`);
+    await runCli(
+      `cluster recovery-kit create --to ${localPath('kit.age')} --passphrase-file ${localPath('passphrase')}`,
+    );
     await expect.poll(async () => (await getStatus()).continuous?.base, POLL).toBeTruthy();
     // Only the continuous backup contains the records of this file and this VM.
     writeFileSync(localPath('notes'), NOTES);
     await runCli(`file put ${localPath('notes')}`);
     await runCli('vm create web --image tiny --memory 16M --disk 8M --no-start --network none');
     await writeRandomData('1M');
-    await runCli('vm backup create web --no-verify');
-    await runCli('site upload');
-    await expect.poll(() => runCli('backup status'), POLL).toMatch(/compliance mode, 20s; \d+ objects locked until/);
+    await runCli('backup create web --no-verify');
+    await runCli('cluster site upload');
+    await expect
+      .poll(() => runCli('cluster backup status'), POLL)
+      .toMatch(/compliance mode, 20s; \d+ objects locked until/);
   });
 
   it('extends the locks, also of the data that a later backup reuses', async () => {
@@ -98,7 +102,7 @@ describe.skipIf(!hasQemu() || !hasSeaweedFs())('S3 Object Lock', { timeout: 180_
     await store.client.send(new PutObjectCommand({ Bucket, Key: 'not-extended', Body: 'data', ...lock }));
     await expect.poll(Date.now, POLL).toBeGreaterThan(firstLocksEndMs);
     await writeRandomData('5M');
-    await runCli('vm backup create web --no-verify');
+    await runCli('backup create web --no-verify');
     execFileSync('qemu-img', ['convert', '-O', 'raw', await getDiskPath(), localPath('expected.raw')]);
     await expect.poll(listCheckCodes, POLL).toEqual([]);
   });
@@ -147,8 +151,8 @@ describe.skipIf(!hasQemu() || !hasSeaweedFs())('S3 Object Lock', { timeout: 180_
     await acceptRestore(replica());
     await hosts.add({ ...getCluster(), replica }, 'new');
     await helpers().waitForNodeState('new', 'ready');
-    await runCli('site restore --yes');
-    await runCli('vm backup wait web');
+    await runCli('cluster site restore --yes');
+    await runCli('vm wait --restore web');
     execFileSync('qemu-img', ['compare', '-U', localPath('expected.raw'), await getDiskPath()]);
     await runCli(`file get notes --to ${localPath('notes-restored')}`);
     expect(readFileSync(localPath('notes-restored')).equals(NOTES)).toBe(true);
@@ -162,7 +166,7 @@ describe.skipIf(!hasQemu() || !hasSeaweedFs())('S3 Object Lock', { timeout: 180_
   });
 
   it('reports that an API caller has removed the object store', async () => {
-    await runCli('backup policy reset --yes');
+    await runCli('cluster backup policy set --reset --yes');
     await expect
       .poll(async () => JSON.stringify(await replica().query('cluster.status', undefined)), POLL)
       .toContain('stopped or weakened');

@@ -75,7 +75,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('overlay netwo
     });
     expect(await runCli('network show default')).toContain('cannot reach b; path MTU too small to c');
     // One node's route rejects a subnet only if the node is trusted.
-    await runCli('node trust b');
+    await runCli('host set --trust b');
     expect((await tryCli('network create bad --cidr 10.92.7.0/25')).stderr).toContain('would hide the route');
   });
 
@@ -90,16 +90,18 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('overlay netwo
 
   it('keep a VM connected whose network is newer than a restored backup, and keep a removed node out', async () => {
     await runCli(`image create tiny-linux --file ${IMAGE}`);
-    await runCli('backup create --replica quorate-0 --wait');
+    await runCli('cluster backup create --replica quorate-0 --wait');
     await runCli('network create second');
     await runCli(`vm create late --image tiny-linux --memory 128M --node a --network second --forward ${SSH_PORT}:22`);
     await runCli('vm delete on-c --yes');
-    await runCli('node delete c --yes');
+    await runCli('host remove c --yes');
     const { forwardHost } = nodeKind.resourceSchema.parse(await replica().query('nodes.get', { name: 'a' })).status;
     await expect.poll(() => readGreeting(forwardHost), POLL).toContain('SSH-2.0');
     const { pid } = await vms().vmStatus('late');
 
-    await runCli(`restore apply ${JSON.parse(await runCli('backup list --json')).snapshots[0].name} --yes`);
+    await runCli(
+      `cluster restore apply ${JSON.parse(await runCli('cluster backup list --json')).snapshots[0].name} --yes`,
+    );
     await expect.poll(() => vms().vmStatus('late'), POLL).toMatchObject({ pid, state: 'running' });
     await expect.poll(() => readGreeting(forwardHost), POLL).toContain('SSH-2.0');
     await waitUntilHoldEnds(replica());

@@ -154,11 +154,13 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('private netwo
   });
 
   it('balances requests by name and on every node', async () => {
-    await quorate(`load-balancer create shop --selector app=web --port 80 --publish ${PORTS.web} --check-path /`);
-    await quorate(`load-balancer create echo --selector app=web --port 7 --publish ${PORTS.echo}`);
+    await quorate(
+      `network load-balancer create shop --selector app=web --port 80 --publish ${PORTS.web} --check-path /`,
+    );
+    await quorate(`network load-balancer create echo --selector app=web --port 7 --publish ${PORTS.echo}`);
     await quorate(`vm set web-b --forward ${PORTS.forward}:7`);
     for (const name of ['shop', 'echo']) await expect.poll(() => backendHealth(name), POLL).toEqual(['up', 'up']);
-    expect(await quorate('load-balancer list')).toMatch(/shop +healthy .* 2\/2/);
+    expect(await quorate('network load-balancer list')).toMatch(/shop +healthy .* 2\/2/);
     expect([await getPage('web-a', 'shop'), await getPage('web-b', 'shop')].sort()).toEqual(['web-a', 'web-b']);
     nodeAddresses = (await balancerStatus('shop')).endpoints.map((endpoint) => endpoint.split(':')[0] ?? '');
     expect(new Set(nodeAddresses).size).toBe(NODES.length);
@@ -198,7 +200,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('private netwo
   it('enforces a security group, and reports the backends that the group blocks', async () => {
     const healthChecks = async () => JSON.stringify(ClusterStatusSchema.parse(await replica().query('cluster.status')));
     await quorate(
-      'security-group create web --selector app=web',
+      'network security-group create web --selector app=web',
       '--inbound',
       'tcp:80 from tier=b',
       '--inbound',
@@ -207,8 +209,8 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('private netwo
     await expect.poll(() => getPage('web-a', 'web-b'), POLL).toContain('failed');
     expect(await getPage('web-b', 'web-a')).toBe('web-a');
     await expect.poll(healthChecks, POLL).toContain('shop: All backends are down');
-    expect(await quorate('load-balancer show shop')).toContain('down (Connection timed out)');
-    await quorate('security-group rule add web --inbound', 'tcp:80 from proxy');
+    expect(await quorate('network load-balancer show shop')).toContain('down (Connection timed out)');
+    await quorate('network security-group set --add web --inbound', 'tcp:80 from proxy');
     await expect.poll(healthChecks, POLL).not.toContain('LOAD_BALANCER_UNHEALTHY');
     await expect.poll(() => backendHealth('shop'), POLL).toEqual(['up', 'up']);
     await expect.poll(() => fetchPage(nodeAddresses[2] ?? ''), POLL).toBe('web-b');
@@ -237,7 +239,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('private netwo
       for (const host of hosts.values()) host.start();
       await replica().waitReady();
       // A new load balancer is checked only after its node's agent and network service have applied a state again.
-      await quorate('load-balancer create probe --selector app=web --port 7');
+      await quorate('network load-balancer create probe --selector app=web --port 7');
       await expect.poll(() => backendHealth('probe'), POLL).toEqual(['up', 'up']);
       await Promise.all(NODES.map((name) => vms().waitForNodeState(name, 'ready')));
     }));
@@ -264,7 +266,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('private netwo
 
   it('disconnects a removed node, even if the node does not cooperate', async () => {
     await vms().task('delete', { name: 'db', confirm: 'db' });
-    await quorate('security-group delete web --yes');
+    await quorate('network security-group delete web --yes');
     const address = (await locate('web-a')).nics[0]?.address ?? '';
     const countPings = () => guest('web-a', "awk '/^Icmp: [0-9]/ { print $10 }' /proc/net/snmp");
     const doPingsArrive = async (): Promise<boolean> => {
@@ -277,7 +279,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('private netwo
     hosts.get(node)?.agent().signal('SIGKILL');
     await vms().waitForNodeState(node, 'not-ready');
     expect(await doPingsArrive()).toBe(true);
-    await quorate(`node delete ${node} --force --yes`);
+    await quorate(`host remove ${node} --force --yes`);
     await expect.poll(doPingsArrive, POLL).toBe(false);
   });
 });

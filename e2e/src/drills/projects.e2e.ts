@@ -97,15 +97,15 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
 
   it('restore a backup as a VM that the other project cannot reach', async () => {
     await guest('web.shop', 'echo orders >/home/data; sync');
-    for (const line of ['vm backup create web', 'vm backup create web --node b'])
+    for (const line of ['backup create web', 'backup create web --node b'])
       expect((await tryIn('shop', line)).stderr, line).toContain('BACKUP_LOCATION_UNTRUSTED');
     await vms().trustNodes(['b']);
-    await runIn('shop', 'vm backup create web --node b --no-verify');
-    const restore = `vm backup restore ${await findBackup('web.shop')} --name db --node a --start`;
+    await runIn('shop', 'backup create web --node b --no-verify');
+    const restore = `restore ${await findBackup('web.shop')} --name db --node a --start`;
     expect((await tryIn('blog', restore)).stderr).toContain('NOT_FOUND');
     await runIn('shop', restore);
     expect(await guest('db.shop', 'echo $(hostname) $(cat /home/data)')).toBe('db orders');
-    await runIn('shop', 'vm backup wait db');
+    await runIn('shop', 'vm wait --restore db');
     await serveName('db.shop');
     await expectIsolation();
   });
@@ -118,12 +118,12 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
   it('tunnel to their own VM', async () => {
     const request = 'GET / HTTP/1.0\r\n\r\n';
     for (const project of ['shop', 'blog'])
-      expect((await tryIn(project, 'port-forward web 80 --stdio', request)).stdout).toContain(`web.${project}`);
-    expect(await tryIn('blog', 'port-forward web.shop 80 --stdio', request)).toMatchObject({ stdout: '' });
+      expect((await tryIn(project, 'vm port-forward web 80 --stdio', request)).stdout).toContain(`web.${project}`);
+    expect(await tryIn('blog', 'vm port-forward web.shop 80 --stdio', request)).toMatchObject({ stdout: '' });
   });
 
   it('select only their own VMs in load balancers and security groups', async () => {
-    await runIn('blog', 'load-balancer create front --selector app=web --port 80');
+    await runIn('blog', 'network load-balancer create front --selector app=web --port 80');
     await expect.poll(() => getPage('web.blog', 'front'), POLL).toBe('web.blog');
     expect(await getPage('web.shop', 'front')).toContain('failed');
     await replica().mutate('securityGroups.create', {
@@ -141,7 +141,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     const command = [...enter, process.execPath, '-e', script];
     const logFile = path.join(getCluster().dir, 'nfs.log');
     nodeHosts.group.start({ command, env: childEnv(), logFile, deathSignal: 'SIGKILL' });
-    await asAdmin(`network set-rules default.shop --allow ${address}:2049`);
+    await asAdmin(`network set default.shop --allow ${address}:2049`);
     await expect.poll(() => getPage('web.shop', `${address}:2049`), POLL).toBe('disks');
     expect(await getPage('web.blog', `${address}:2049`)).toContain('failed');
   });
@@ -158,7 +158,7 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
 
   it('snapshot, clone, migrate, save and back up a VM with the longest names', async () => {
     const { project, name, image } = LONG;
-    await asAdmin('backup create --replica quorate-0 --wait');
+    await asAdmin('cluster backup create --replica quorate-0 --wait');
     await createProject(project);
     await runIn(project, 'vm create first --image tiny --memory 16M --node a --no-start');
     await runIn(project, `image create ${image} --vm first`);
@@ -173,14 +173,16 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     await expect(createPolicy()).rejects.toThrow('not trusted: a');
     await vms().trustNodes(['a']);
     await createPolicy();
-    await runIn(project, `vm backup policy run ${name}`);
+    await runIn(project, `backup policy run ${name}`);
     expect((await listBackups()).map(({ vm }) => vm).sort()).toEqual([`${name}.${project}`, 'web.shop']);
   });
 
   it('keep their VMs and backups after a cluster restore, even if the project is newer than the backup', async () => {
     const name = `${LONG.name}.${LONG.project}`;
     const { pid } = await vms().vmStatus(name);
-    await asAdmin(`restore apply ${JSON.parse(await asAdmin('backup list --json')).snapshots[0].name} --yes --accept`);
+    await asAdmin(
+      `cluster restore apply ${JSON.parse(await asAdmin('cluster backup list --json')).snapshots[0].name} --yes --accept`,
+    );
     await waitUntilHoldEnds(getCluster().replica(0));
     await expect.poll(() => vms().vmStatus(name), POLL).toMatchObject({ pid, state: 'running' });
     await expectIsolation();
@@ -191,9 +193,9 @@ describe.runIf(hasQemu() && existsSync(IMAGE) && canRunOverlay())('projects', { 
     await expect(createProject(LONG.project)).rejects.toThrow(/already exists/);
     await createToken(LONG.project);
     // The cluster restore has revoked the trust, so the repository can be read but gets no further backups.
-    const rejected = await tryIn(LONG.project, `vm backup create ${LONG.name} --node a`);
+    const rejected = await tryIn(LONG.project, `backup create ${LONG.name} --node a`);
     expect(rejected.stderr).toContain('BACKUP_LOCATION_UNTRUSTED');
-    await runIn(LONG.project, `vm backup restore ${backup} --name third`);
+    await runIn(LONG.project, `restore ${backup} --name third`);
     expect((await vms().vmStatus(`third.${LONG.project}`)).nics).toMatchObject([
       { network: `default.${LONG.project}` },
     ]);

@@ -113,7 +113,7 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
     step('is restored in place with its SSH host keys, addresses, data, variables and TPM', async () => {
       const { metadata, status } = await getVm('secure');
       await quorate('vm stop secure --force');
-      await quorate(`vm backup restore ${backupId} --in-place --delete-snapshots --start --yes`);
+      await quorate(`restore ${backupId} --in-place --delete-snapshots --start --yes`);
       const restored = await connectToVm(cluster, 'secure');
       expect(await restored.waitForBoot()).toEqual(original);
       await state.expectWord(restored, 'kept');
@@ -125,14 +125,14 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
 
     step('is deleted, and boots with its identity, variables and TPM while its restore is still copying', async () => {
       await quorate('vm delete secure --yes');
-      await Promise.all([limitRestoreSpeed(1), quorate(`vm backup restore ${backupId} --start`)]);
+      await Promise.all([limitRestoreSpeed(1), quorate(`restore ${backupId} --start`)]);
       const restored = await connectToVm(cluster, 'secure');
       expect(await restored.waitForBoot()).toEqual(original);
       await state.expectWord(restored, 'kept');
       await state.write(restored, 'copy');
       expect((await getVmStatus('secure')).restore, 'the login happened during the copy').toBeDefined();
       await limitRestoreSpeed(0);
-      await quorate('vm backup wait secure');
+      await quorate('vm wait --restore secure');
       await quorate('vm stop secure --timeout 10m');
     });
 
@@ -157,7 +157,7 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
       const user = `--user ada --password-stdin --ssh-key ${file('restricted.pub')}`;
       await quorate(`vm create template --image debian/12 ${hardware} ${user} --no-start`, 'first password\n');
       await quorate('vm clone template unbooted');
-      await quorate(`vm backup restore ${(await backUp(cluster, 'unbooted')).id} --name desktop --no-isolated --start`);
+      await quorate(`restore ${(await backUp(cluster, 'unbooted')).id} --name desktop --no-isolated --start`);
       address = await cluster.waitForLease('desktop');
       const guest = connect(`ada@${address}`);
       const { accounts, hostname } = await guest.waitForBoot();
@@ -257,7 +257,7 @@ describe.runIf(canRun)('a Debian guest', { timeout: 2 * STEP_MS }, () => {
 
     step('is restored from a frozen backup as a copy, and configures an additional NIC', async () => {
       const address = `${OFFICE_PREFIX}.51`;
-      await quorate(`vm backup restore ${backupId} --name restored --network lan --network office=${address}`);
+      await quorate(`restore ${backupId} --name restored --network lan --network office=${address}`);
       await quorate('vm set restored --no-isolated');
       await quorate('vm start restored');
       const guest = connect(`debian@${address}`, 'new-key');

@@ -84,8 +84,8 @@ describe.runIf(hasCeph && hasQemu())('replicated storage', { timeout: 2 * TIMEOU
     await waitForNodes();
     await expect.poll(() => first().query('storage.plan', { disks: [] }), POLL).toHaveProperty('candidates.length', 6);
     expect(await readStatus()).toMatchObject({ state: 'disabled', health: null });
-    await cli('backup create --replica quorate-0 --wait');
-    backupName = JSON.parse(await cli('backup list --json')).snapshots[0].name;
+    await cli('cluster backup create --replica quorate-0 --wait');
+    backupName = JSON.parse(await cli('cluster backup list --json')).snapshots[0].name;
   });
 
   it('resumes its set-up after the replica that runs it is killed', async () => {
@@ -143,7 +143,7 @@ describe.runIf(hasCeph && hasQemu())('replicated storage', { timeout: 2 * TIMEOU
   });
 
   it('survives the restore of a backup from before its set-up, and can be attached again if its records are lost', async () => {
-    await cli(`restore apply ${backupName} --yes --accept`);
+    await cli(`cluster restore apply ${backupName} --yes --accept`);
     await waitUntilHoldEnds(first());
     await waitUntilHealthy(LATER_DISKS);
     for (const key of ['/quorate/v1/hosts/storage', '/quorate/v1/compute/pools/replicated'])
@@ -152,11 +152,11 @@ describe.runIf(hasCeph && hasQemu())('replicated storage', { timeout: 2 * TIMEOU
         await runCommand(['etcdctl', ...etcdctlFlags(first()), 'del', key], { env: childEnv() }),
       );
     await expect.poll(readStatus, POLL).toMatchObject({ state: 'detached' });
-    expect((await tryCli('storage enable --dry-run')).stderr).toContain('quorate storage attach');
+    expect((await tryCli('storage enable --dry-run')).stderr).toContain('quorate storage enable --attach');
     await expect.poll(listChecks, POLL).toContain('STORAGE_DETACHED');
     await waitForNodes();
 
-    await cli('storage attach');
+    await cli('storage enable --attach');
     await waitUntilHealthy(LATER_DISKS);
     await typeOnConsole(await waitForPid('web'), 'D', `disk ${written}\r\n`);
     await typeOnConsole(await createVm('late'), 'CW', 'disk 1');
@@ -177,7 +177,7 @@ describe.runIf(hasCeph && hasQemu())('replicated storage', { timeout: 2 * TIMEOU
     await cli(`storage enable ${toDiskOptions(await cli('storage enable --dry-run --json'), FIRST_DISKS)}`);
     await waitUntilHealthy(FIRST_DISKS);
     const readNodes = async () =>
-      poolKind.resourceSchema.parse(JSON.parse(await cli('pool show replicated --json'))).status.nodes;
+      poolKind.resourceSchema.parse(JSON.parse(await cli('storage show replicated --json'))).status.nodes;
     await expect.poll(readNodes, POLL).toMatchObject(cephHosts.map(() => ({ state: 'ready' })));
     // The smallest host limits the pool.
     const freeBytes = (await readNodes())[0]?.freeBytes;

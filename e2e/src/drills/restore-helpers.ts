@@ -72,7 +72,10 @@ export const restoreStatus = async (replica: Replica): Promise<RestoreStatus | n
 
 /** Accepts the latest review, if it is pending. By default, nothing is rolled back. */
 export const acceptRestore = async (replica: Replica, ...options: readonly string[]): Promise<void> =>
-  void expectSuccess('quorate restore accept', await replica.quorate(['restore', 'accept', '--yes', ...options]));
+  void expectSuccess(
+    'quorate cluster restore accept',
+    await replica.quorate(['cluster', 'restore', 'accept', '--yes', ...options]),
+  );
 
 export const waitUntilHoldEnds = (replica: Replica): Promise<unknown> =>
   waitFor(async () => (await fetchRestoreStatus(replica)).review?.isOnHold === false, {

@@ -21,10 +21,10 @@ describe('a snapshot from a newer etcd', () => {
     const replica = await cluster.bootstrap();
     const newer = await convertToNewerEtcd(await saveSnapshot(cluster, dir));
     const expectedError = /(contains|was created by) etcd 3\.7\b.* etcd \S+ cannot read/;
-    const applied = await replica.quorate(['restore', 'apply', newer, '--yes']);
+    const applied = await replica.quorate(['cluster', 'restore', 'apply', newer, '--yes']);
     expect(applied.code).not.toBe(0);
     expect(`${applied.stdout}${applied.stderr}`).toMatch(expectedError);
-    expect((await replica.quorate(['backup', 'browse', newer])).stderr).toMatch(expectedError);
+    expect((await replica.quorate(['cluster', 'backup', 'browse', newer])).stderr).toMatch(expectedError);
     expect(await restoreStatus(replica)).toBeNull();
   });
 });

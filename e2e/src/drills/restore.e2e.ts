@@ -45,8 +45,8 @@ describe('restoring three replicas', () => {
       await cluster.replica(0).mutate('access.tokens.create', { name: 'leaked', role: 'viewer' }),
     );
     expectSuccess(
-      'quorate backup create',
-      await cluster.replica(1).quorate(['backup', 'create', '--replica', 'quorate-1', '--wait']),
+      'quorate cluster backup create',
+      await cluster.replica(1).quorate(['cluster', 'backup', 'create', '--replica', 'quorate-1', '--wait']),
     );
     snapshot = readdirSync(dir).find((item) => item.endsWith('.db')) ?? '';
     await cluster.replica(0).mutate('access.tokens.revoke', { id: revokedToken.token.id });
@@ -58,8 +58,8 @@ describe('restoring three replicas', () => {
   it('passes all checks in the restore plan', { timeout: 60_000 }, async () => {
     const cluster = getCluster();
     const planned = expectSuccess(
-      'quorate restore plan',
-      await cluster.replica(1).quorate(['restore', 'plan', snapshot]),
+      'quorate cluster restore apply --dry-run',
+      await cluster.replica(1).quorate(['cluster', 'restore', 'apply', '--dry-run', snapshot]),
     );
     process.stderr.write(`${planned.stdout}\n`);
     expect(planned.stdout).toMatch(/pass +replica +quorate-2/);
@@ -72,9 +72,9 @@ describe('restoring three replicas', () => {
     const traffic = createWriteLog(cluster.adminToken);
     const stop = keepWriting(traffic, cluster.replicas);
     const startedAt = performance.now();
-    const applied = await cluster.replica(1).quorate(['restore', 'apply', snapshot, '--yes']);
+    const applied = await cluster.replica(1).quorate(['cluster', 'restore', 'apply', snapshot, '--yes']);
     process.stderr.write(`${applied.stdout}${applied.stderr}\n`);
-    expectSuccess('quorate restore apply', applied);
+    expectSuccess('quorate cluster restore apply', applied);
     const tookMs = Math.round(performance.now() - startedAt);
     const outageMs = await stop();
     process.stderr.write(

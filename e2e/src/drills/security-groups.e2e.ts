@@ -45,7 +45,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups
       metadata: { name: 'office' },
       spec: { type: 'bridge', bridge: 'office', cidr: '10.7.0.0/24', range },
     });
-    await runCli('security-group create closed --selector closed=yes --inbound none --outbound none');
+    await runCli('network security-group create closed --selector closed=yes --inbound none --outbound none');
     const nics = [{ network: 'default' }, { network: 'office', antiSpoofing: true }];
     await vms().createVm('web', { ...LINUX_GUEST, nics }, { closed: 'yes' });
     await guest().signIn();
@@ -65,25 +65,29 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups
     await host?.killService();
     await runCli('vm label web closed-');
     const warning = `Node ${NODE} cannot pass the change to its network service`;
-    await expect.poll(() => runCli('security-group show closed'), POLL).toContain(warning);
+    await expect.poll(() => runCli('network security-group show closed'), POLL).toContain(warning);
     expect(await explain()).toContain(warning);
     await runCli('vm label web closed=yes');
     await host?.startService();
     await expect.poll(explain, POLL).not.toContain('Warning');
-    expect(await runCli('security-group show closed')).not.toMatch(/Node \S+ |not\s+enforced/);
+    expect(await runCli('network security-group show closed')).not.toMatch(/Node \S+ |not\s+enforced/);
   });
 
   it('that are newer than a restored backup keep blocking until they are rolled back', async () => {
     const outside = getCluster().networks?.router.address ?? '';
     const explain = () => runCli(`network explain web ${outside} --protocol icmp`);
     await runCli('vm label web closed-');
-    await runCli(`backup create --replica ${NODE} --wait`);
-    await runCli('security-group create late --selector late=yes --outbound', 'icmp to network');
+    await runCli(`cluster backup create --replica ${NODE} --wait`);
+    await runCli('network security-group create late --selector late=yes --outbound', 'icmp to network');
     await runCli('vm label web late=yes');
     await expectPing(outside, 0);
-    await runCli(`restore apply ${JSON.parse(await runCli('backup list --json')).snapshots[0].name} --yes`);
+    await runCli(
+      `cluster restore apply ${JSON.parse(await runCli('cluster backup list --json')).snapshots[0].name} --yes`,
+    );
     await expect.poll(explain, POLL).toMatch(/is denied.*\(late\)/s);
-    expect(await runCli('restore changes')).toContain('compute/security-groups/late: newer than the backup');
+    expect(await runCli('cluster restore status --changes')).toContain(
+      'compute/security-groups/late: newer than the backup',
+    );
     await expectPing('10.92.0.1', 1);
     expect(await guest().run(`ping -c 1 -W 1 ${outside}`)).toContain('0 packets received');
     await acceptRestore(replica(), '--roll-back', 'compute/security-groups/late');
@@ -97,7 +101,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups
     await expectPing('-I 10.7.0.99 10.7.0.1', 0);
     expect(await runCli('vm nic set web 1 --security-groups on')).not.toContain('pending changes');
     await expectPing('10.7.0.1', 0);
-    await runCli('security-group rule add closed --outbound', 'icmp to network');
+    await runCli('network security-group set --add closed --outbound', 'icmp to network');
     await expectPing('10.7.0.1', 1);
     await runCli('vm nic set web 1 --security-groups off --anti-spoofing off');
     await expectPing('-I 10.7.0.99 10.7.0.1', 1);
@@ -111,7 +115,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups
     await runCli('vm label small closed=yes');
     const getStatus = async () => JSON.stringify(await replica().query('cluster.status'));
     await expect.poll(getStatus, POLL).toContain('VM_FIREWALL_NOT_ENFORCED');
-    expect(await runCli('security-group show closed')).toContain('VM small: Node plain cannot enforce');
+    expect(await runCli('network security-group show closed')).toContain('VM small: Node plain cannot enforce');
     await vms().task('stop', { name: 'small', force: true });
     const reason = 'plain cannot enforce security groups';
     await expect(replica().mutate('vms.start', { name: 'small' })).rejects.toThrow(reason);

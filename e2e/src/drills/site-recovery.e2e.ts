@@ -46,7 +46,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
     for (const disk of await getDiskPaths(name)) execFileSync('qemu-io', ['-c', `write -P ${byte} ${REGION}`, disk]);
   };
   const expectDisks = async (name: string, byte: number): Promise<void> => {
-    await runCli(`vm backup wait ${name}`);
+    await runCli(`vm wait --restore ${name}`);
     for (const disk of await getDiskPaths(name))
       expect(spawnSync('qemu-io', ['-rU', '-c', `read -P ${byte} ${REGION}`, disk]).status, disk).toBe(0);
   };
@@ -60,7 +60,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
   };
   const createVm = (name: string, options = '--network none') =>
     runCli(`vm create ${name} --image tiny --memory 16M --disk 8M --no-start ${options}`);
-  const backUp = (name: string) => runCli(`vm backup create ${name} --no-verify`);
+  const backUp = (name: string) => runCli(`backup create ${name} --no-verify`);
   const getPassphraseOption = () => `--passphrase-file ${localPath('passphrase')}`;
 
   it('uploads files and images automatically, and encrypts them', async () => {
@@ -68,10 +68,10 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
     oldNode = await hosts.add(getCluster(), 'old');
     await helpers().waitForNodeState('old', 'ready');
     await runCli(
-      `backup policy set --s3-endpoint ${objects.config.endpoint} --s3-bucket drill --s3-access-key-id S3RVER --s3-secret-stdin --skip-recovery-kit`,
+      `cluster backup policy set --s3-endpoint ${objects.config.endpoint} --s3-bucket drill --s3-access-key-id S3RVER --s3-secret-stdin --skip-recovery-kit`,
     );
     writeFileSync(localPath('passphrase'), 'a passphrase that is long enough for a kit\n');
-    await runCli(`recovery-kit create --to ${localPath('kit.age')} ${getPassphraseOption()}`);
+    await runCli(`cluster recovery-kit create --to ${localPath('kit.age')} ${getPassphraseOption()}`);
     for (const pool of ['shared', 'nas', 'ssd']) {
       mkdirSync(localPath(pool));
       await helpers().createSharedPool(pool, { path: localPath(pool), nodes: ['old'] });
@@ -89,7 +89,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
   });
 
   it('rejects a site restore in a cluster that was not restored', async () => {
-    expect((await tryCli('site restore --yes')).stderr).toContain('requires a cluster that was restored');
+    expect((await tryCli('cluster site restore --yes')).stderr).toContain('requires a cluster that was restored');
   });
 
   it('backs up the VMs and the cluster, and then loses every host', async () => {
@@ -106,7 +106,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
     for (const name of ['web', 'db.shop', 'on-nas', 'on-ssd', 'deleted']) await backUp(name);
     await runCli('vm delete deleted --yes');
     await fillDisks('on-nas', NEWER_PATTERN);
-    await runCli('backup create');
+    await runCli('cluster backup create');
     await expect
       .poll(() => objects.keys().some((key) => /\.db(\.(?!json|verification)\w+)*$/.test(key)), POLL)
       .toBe(true);
@@ -130,12 +130,14 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
     expectSuccess('quorated restore', await replica().quorated(command.split(' ')));
     replica().start();
     await replica().waitReady();
-    expect(await runCli('restore status')).toContain('The state after the backup is lost');
+    expect(await runCli('cluster restore status')).toContain('The state after the backup is lost');
     await acceptRestore(replica());
     for (const name of ['new-a', 'new-b']) await hosts.add({ ...getCluster(), replica }, name);
     for (const name of ['new-a', 'new-b']) await helpers().waitForNodeState(name, 'ready');
     mkdirSync(localPath('shared'));
-    expect(await runCli('site status')).toMatch(/image +golden +missing.*VM +web +missing.*VM +deleted +deleted/s);
+    expect(await runCli('cluster site status')).toMatch(
+      /image +golden +missing.*VM +web +missing.*VM +deleted +deleted/s,
+    );
     for (const lostNodes of [[], ['old', 'new-a']])
       await expect(replica().mutate('site.restore', { lostNodes, confirm: 'restore-site' })).rejects.toThrow(
         'declared lost',
@@ -143,7 +145,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
   });
 
   it('restores every VM as itself, although the replica is killed and one pool is missing', async () => {
-    const jobId = (await runCli('site restore --yes --no-wait')).trim();
+    const jobId = (await runCli('cluster site restore --yes --no-wait')).trim();
     await expect
       .poll(async () => (await helpers().vmStatus('idle')).node, { timeout: 150_000, interval: 20 })
       .not.toBe('old');
@@ -161,7 +163,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
 
   it('restores only the remaining VM when it runs again, and then deletes the lost node', async () => {
     const { pid } = await helpers().vmStatus('web');
-    expect(await runCli('site restore --yes --fallback-pool local')).toMatch(
+    expect(await runCli('cluster site restore --yes --fallback-pool local')).toMatch(
       /Restored 0 files, 0 images and 1 VM.*on-ssd no longer has high availability.*survived in storage pool nas/s,
     );
     await expectDisks('on-ssd', PATTERNS['on-ssd']);
@@ -178,7 +180,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
       await expectDisks(`on-${node}`, PATTERNS.idle);
     }
     await backUp('web');
-    await runCli('site upload');
+    await runCli('cluster site upload');
     expect(objects.keys().filter((key) => /\/g2-\w+\/content\//.test(key))).toHaveLength(2);
   });
 });

@@ -39,23 +39,23 @@ describe('a standby', () => {
     const demoted = replica(2);
     const spare = replica(3);
     await waitVoters(first, ['quorate-0', 'quorate-1', 'quorate-2']);
-    expect((await first.quorate(['cluster', 'member', 'demote', demoted.name, '--yes'])).stderr).toContain(
+    expect((await first.quorate(['cluster', 'member', 'set', '--standby', demoted.name, '--yes'])).stderr).toContain(
       'MEMBER_REMOVE_UNSAFE',
     );
     const pid = demoted.pid();
     const writes = startClientWrites({ replicas: replicas.slice(0, 2), adminToken });
-    expect(await run(first, 'cluster', 'member', 'demote', demoted.name, '--yes', '--force')).toContain(
+    expect(await run(first, 'cluster', 'member', 'set', '--standby', demoted.name, '--yes', '--force')).toContain(
       'is now a standby',
     );
     await demoted.waitReady(WAIT);
     expect(demoted.pid()).toBe(pid);
-    const { invitation } = JSON.parse(await run(demoted, 'cluster', 'join-token', 'create', '--standby', '--json'));
+    const { invitation } = JSON.parse(await run(demoted, 'host', 'add', '--standby', '--json'));
     expectSuccess('quorated join', await join(spare, { invitation }));
     spare.start();
     await spare.waitReady(WAIT);
     await waitForRoles(spare, 'voter,voter,standby,standby');
     expect((await status(first)).healthChecks.filter(({ code }) => code === 'JOIN_INCOMPLETE')).toEqual([]);
-    await run(spare, 'cluster', 'member', 'promote', demoted.name, '--yes');
+    await run(spare, 'cluster', 'member', 'set', '--voter', demoted.name, '--yes');
     await waitForRoles(demoted, 'voter,voter,voter,standby');
     expect((await writes.stop()).failed).toEqual([]);
   });
@@ -123,7 +123,7 @@ describe('a cluster with a standby', () => {
     const first = await bootstrap();
     const standby = replica(3);
     await waitVoters(first, ['quorate-0', 'quorate-1', 'quorate-2']);
-    const { invitation } = JSON.parse(await run(first, 'cluster', 'join-token', 'create', '--standby', '--json'));
+    const { invitation } = JSON.parse(await run(first, 'host', 'add', '--standby', '--json'));
     expectSuccess('quorated join', await join(standby, { invitation }));
     standby.start();
     await standby.waitReady(WAIT);
@@ -131,7 +131,7 @@ describe('a cluster with a standby', () => {
     const writes = startClientWrites({ replicas, adminToken });
     await writes.warmUp();
     const version = etcd.install('3.7');
-    await run(replica(0), 'host', 'upgrade', '--yes');
+    await run(replica(0), 'cluster', 'upgrade', '--yes');
     expect((await writes.stop()).failed).toEqual([]);
     await waitForVersion(getCluster(), 'etcdVersion', version);
     await expectHealthy('upgraded');

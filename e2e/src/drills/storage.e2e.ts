@@ -43,23 +43,23 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     await getCluster().bootstrap();
     await expect.poll(async () => (await runCli(0, 'node list')).match(/ ready/g)?.length, POLL).toBe(3);
     mkdirSync(localPath('fast'));
-    await runCli(0, `pool create fast --node quorate-1 --path ${localPath('fast')}`);
+    await runCli(0, `storage create fast --node quorate-1 --path ${localPath('fast')}`);
     for (let round = 0; round < 10; round += 1) {
       writeFileSync(localPath('fast', `${round}.raw`), 'manual');
       rmSync(localPath('fast', `${round - 1}.raw`), { force: true });
-      const { first } = JSON.parse(await runCli(round % 3, 'pool scan fast --wait --json'));
+      const { first } = JSON.parse(await runCli(round % 3, 'storage scan fast --wait --json'));
       expect(first).toEqual({ discovered: [`${round}.raw`], missing: round === 0 ? [] : [`${round - 1}.raw`] });
     }
-    await expect.poll(() => runCli(2, 'pool show fast'), POLL).toMatch(/8\.raw +quorate-1 +missing/);
-    await expect.poll(() => runCli(2, 'pool list'), POLL).toMatch(/fast +quorate-1 .*ready/);
+    await expect.poll(() => runCli(2, 'storage show fast'), POLL).toMatch(/8\.raw +quorate-1 +missing/);
+    await expect.poll(() => runCli(2, 'storage list'), POLL).toMatch(/fast +quorate-1 .*ready/);
   });
 
   it('probes a shared pool and reports the result', async () => {
     mkdirSync(localPath('nas'));
-    expect(await getCliError(1, `pool create nas ${ALL_NODES} --path ${localPath('nas')}`)).toContain(
+    expect(await getCliError(1, `storage create nas ${ALL_NODES} --path ${localPath('nas')}`)).toContain(
       'is not marked as shared',
     );
-    expect(await runCli(1, `pool create nas ${ALL_NODES} --path ${localPath('nas')} --shared`)).toContain(
+    expect(await runCli(1, `storage create nas ${ALL_NODES} --path ${localPath('nas')} --shared`)).toContain(
       'file locking works across nodes',
     );
   });
@@ -89,12 +89,12 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     await runCli(1, 'vm create web1 --image guest --memory 16M --node quorate-0');
     expect(await getCliError(1, 'image delete guest --yes')).toContain('IN_USE');
     expect(await typeOnConsole('web1', 'CCCW')).toBe('disk 3');
-    await runCli(2, 'schedule set nightly --every 5s --overlap skip --kind vm.backup --payload {"vm":"web1"}');
+    await runCli(2, 'job schedule set nightly --every 5s --overlap skip --kind vm.backup --payload {"vm":"web1"}');
     await expect
       .poll(async () => (await backups()).some(({ verification }) => verification?.outcome === 'passed'), POLL)
       .toBe(true);
-    await runCli(2, 'schedule delete nightly --yes');
-    expect(await runCli(2, 'vm backup create web1 --node quorate-2')).toMatch(/Verification +passed/);
+    await runCli(2, 'job schedule delete nightly --yes');
+    expect(await runCli(2, 'backup create web1 --node quorate-2')).toMatch(/Verification +passed/);
     expect((await backups()).map(({ place }) => place)).not.toContainEqual(
       expect.objectContaining({ node: 'quorate-0' }),
     );
@@ -102,25 +102,25 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
 
   it('keeps using the same node by default, so that backups are incremental', async () => {
     const backUp = async (replica: number) =>
-      JSON.parse(await runCli(replica, 'vm backup create web1 --no-verify --json'));
+      JSON.parse(await runCli(replica, 'backup create web1 --no-verify --json'));
     const { repository } = await backUp(0);
     for (const replica of [1, 2]) expect(await backUp(replica)).toMatchObject({ repository, isIncremental: true });
   });
 
   it('copies a backup from a node to a shared pool, and manages that repository', async () => {
-    const copy = JSON.parse(await runCli(0, `vm backup copy ${(await backups())[0]?.id} --pool nas --json`));
-    expect(await runCli(1, 'vm backup create web1 --pool nas --node quorate-2 --no-verify')).toContain(copy.repository);
-    expect(await runCli(1, `vm backup delete ${copy.id} --yes`)).toContain('Deleted VM backup');
-    await runCli(2, `vm backup repository prune ${copy.repository}`);
-    await runCli(0, `vm backup undelete ${copy.id}`);
-    await runCli(1, `vm backup verify ${copy.id}`);
-    await runCli(1, `vm backup delete ${copy.id} --yes`);
+    const copy = JSON.parse(await runCli(0, `backup copy ${(await backups())[0]?.id} --pool nas --json`));
+    expect(await runCli(1, 'backup create web1 --pool nas --node quorate-2 --no-verify')).toContain(copy.repository);
+    expect(await runCli(1, `backup delete ${copy.id} --yes`)).toContain('Deleted VM backup');
+    await runCli(2, `backup repository prune ${copy.repository}`);
+    await runCli(0, `backup delete --undo ${copy.id}`);
+    await runCli(1, `backup verify ${copy.id}`);
+    await runCli(1, `backup delete ${copy.id} --yes`);
     const purge = ['backup', 'purge', copy.id, '--confirm', 'purge', '--config', replicaAt(0).configFile];
     expect((await replicaAt(0).quorated(purge)).stdout).toContain('1 VM backup.');
-    expect(await runCli(2, `vm backup repository prune ${copy.repository}`)).toContain('Freed');
-    expect(await runCli(0, `vm backup repository check ${copy.repository} --read-data`)).toContain('has no errors');
-    expect(await runCli(1, 'vm backup repository list')).toMatch(/pool nas +1 .*passed/);
-    expect(await runCli(1, `vm backup repository export-password ${copy.repository}`)).toMatch(/^[0-9a-f]{64}\n$/);
+    expect(await runCli(2, `backup repository prune ${copy.repository}`)).toContain('Freed');
+    expect(await runCli(0, `backup repository check ${copy.repository} --read-data`)).toContain('has no errors');
+    expect(await runCli(1, 'backup repository list')).toMatch(/pool nas +1 .*passed/);
+    expect(await runCli(1, `backup repository password ${copy.repository}`)).toMatch(/^[0-9a-f]{64}\n$/);
     const { text: metrics } = await replicaAt(2).call({ path: '/metrics', token: getCluster().adminToken() });
     expect(metrics).toContain(`quorate_vm_backup_repository_intact{repository="${copy.repository}"} 1`);
     expect(metrics).toMatch(/^quorate_vm_backup_latest_timestamp_seconds\{vm="web1"\} [1-9]/m);
@@ -142,26 +142,26 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
   it('restores a backup after the VM and its host are lost', async () => {
     const [{ id } = { id: '' }] = await backups();
     await runCli(1, 'vm create spare --image guest --memory 16M --node quorate-1');
-    const spare = JSON.parse(await runCli(1, 'vm backup create spare --node quorate-2 --no-verify --json'));
-    await runCli(1, `vm backup copy ${spare.id} --node quorate-0`);
-    await runCli(1, `vm backup delete ${spare.id} --yes`);
+    const spare = JSON.parse(await runCli(1, 'backup create spare --node quorate-2 --no-verify --json'));
+    await runCli(1, `backup copy ${spare.id} --node quorate-0`);
+    await runCli(1, `backup delete ${spare.id} --yes`);
     await replicaAt(0).killAll();
     for (const { pid } of findNodeProcesses(replicaAt(0).dataDir)) process.kill(pid, 'SIGKILL');
     rmSync(path.join(replicaAt(0).dataDir, 'node'), { recursive: true });
     await expect
       .poll(async () => (await replicaAt(2).quorate(['node', 'list'])).stdout, POLL)
       .toMatch(/quorate-0 +not.ready/);
-    expect(await runCli(2, `vm backup restore ${id} --name web2 --node quorate-2 --start`)).toContain(
+    expect(await runCli(2, `restore ${id} --name web2 --node quorate-2 --start`)).toContain(
       'as VM web2 on node quorate-2. The VM is running.',
     );
     expect(await typeOnConsole('web2', 'D')).toBe('disk 3');
-    expect(await runCli(1, `vm backup show ${id}`)).toContain('| Hello from the tiny guest');
+    expect(await runCli(1, `backup show ${id}`)).toContain('| Hello from the tiny guest');
   });
 
   it("lists a node's VMs and backups before the node is removed", async () => {
-    expect(await getCliError(1, 'node delete quorate-0 --yes')).toMatch(
+    expect(await getCliError(1, 'host remove quorate-0 --yes')).toMatch(
       /quorate-0 still hosts these VMs: .*web1; quorate-0 stores the only copy of backups of these VMs: spare/,
     );
-    expect(await runCli(1, 'node delete quorate-0 --force --yes')).toMatch(/VMs removed from the cluster: .*web1/);
+    expect(await runCli(1, 'host remove quorate-0 --force --yes')).toMatch(/VMs removed from the cluster: .*web1/);
   });
 });

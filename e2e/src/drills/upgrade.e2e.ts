@@ -41,20 +41,20 @@ describe('upgrading three replicas', () => {
     await fillDatabase(cluster.replica(0), 10);
     installation.installVersion(NEXT_VERSION);
     expectSuccess(
-      'quorate backup create',
-      await cluster.replica(0).quorate(['backup', 'create', '--replica', cluster.replica(0).name, '--wait']),
+      'quorate cluster backup create',
+      await cluster.replica(0).quorate(['cluster', 'backup', 'create', '--replica', cluster.replica(0).name, '--wait']),
     );
     const snapshot = readdirSync(dir, { recursive: true, encoding: 'utf8' }).find((name) => name.endsWith('.db')) ?? '';
     etcd.install('3.6');
-    const unsafe = await cluster.replica(1).quorate(['host', 'upgrade', '--yes']);
+    const unsafe = await cluster.replica(1).quorate(['cluster', 'upgrade', '--yes']);
     expect(unsafe.stderr).toContain('or a newer 3.5 release first');
     etcd.install('3.5');
     const writes = startClientWrites(cluster);
     await startUpgrade(cluster.replica(1));
     // Other operations that restart replicas must be rejected. The test uses the leader, because it restarts last.
     const [rotation, restore] = await Promise.all([
-      cluster.replica(0).quorate(['ca', 'rotate', 'start', '--yes', '--no-wait']),
-      cluster.replica(0).quorate(['restore', 'plan', path.basename(snapshot)]),
+      cluster.replica(0).quorate(['cluster', 'rotate', '--ca', '--yes', '--no-wait']),
+      cluster.replica(0).quorate(['cluster', 'restore', 'apply', '--dry-run', path.basename(snapshot)]),
     ]);
     expect(rotation.stderr).toContain('an upgrade is in progress');
     expect(`${restore.stdout}${restore.stderr}`).toContain('an upgrade is in progress');

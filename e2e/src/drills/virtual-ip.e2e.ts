@@ -178,8 +178,8 @@ describe('a virtual IP that is managed by a script', () => {
       .poll(problems, { timeout: 30_000 })
       .toMatchObject([{ evidence: expect.stringContaining('the provider says no') }]);
     expectSuccess(
-      'quorate cluster member uncordon',
-      await second.quorate(['cluster', 'member', 'uncordon', second.name]),
+      'quorate cluster member drain --end',
+      await second.quorate(['cluster', 'member', 'drain', '--end', second.name]),
     );
     await expect.poll(() => lastCalls(1)).toEqual([`${second.name} add eth0 192.0.2.7`]);
     await broken?.killAll();

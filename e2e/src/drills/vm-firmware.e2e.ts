@@ -82,12 +82,12 @@ describe.runIf(canRun)('UEFI variables and TPM state', { timeout: 300_000 }, () 
   it('follow live migrations with and without shared storage', async () => {
     mkdirSync(sharedDir());
     const nodes = '--node quorate-0 --node quorate-1 --node quorate-2';
-    await runCli(`pool create shared --path ${sharedDir()} --shared ${nodes}`);
+    await runCli(`storage create shared --path ${sharedDir()} --shared ${nodes}`);
     await runCli('vm migrate web --node quorate-1 --pool shared --live-only');
     await runCli('vm migrate web --node quorate-2 --live-only');
     await expectState('web', { bootCount: 1 });
-    await runCli('vm backup create web --node quorate-0 --no-verify');
-    backupId = /"id": *"(.+?)"/.exec(await runCli('vm backup list --output json'))?.[1] ?? '';
+    await runCli('backup create web --node quorate-0 --no-verify');
+    backupId = /"id": *"(.+?)"/.exec(await runCli('backup list --output json'))?.[1] ?? '';
   });
 
   it('follow a clone and its offline migration, also while they are turned off', async () => {
@@ -102,9 +102,9 @@ describe.runIf(canRun)('UEFI variables and TPM state', { timeout: 300_000 }, () 
   });
 
   it('are restored from a backup', async () => {
-    await runCli(`vm backup restore ${backupId} --name restored --node quorate-1 --pool local --start`);
+    await runCli(`restore ${backupId} --name restored --node quorate-1 --pool local --start`);
     await expectState('restored', { bootCount: 2 });
-    await runCli('vm backup wait restored');
+    await runCli('vm wait --restore restored');
     await runCli('vm delete restored --yes');
     expect(readdirSync(path.join(getCluster().replica(1).dataDir, 'node/pools/local')).join()).not.toMatch(
       /efivars|tpm/,

@@ -120,7 +120,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
   });
 
   it('is started by a rebalance, but not by its preview', async () => {
-    await runCli('node label quorate-1 disk=ssd');
+    await runCli('host set quorate-1 --label disk=ssd');
     await runCli('vm set web --require-node disk=ssd');
     expect(await runCli('cluster rebalance --include-local-disks --dry-run')).toMatch(/web +quorate-0 +quorate-1/);
     await expectVmIntact('quorate-0');
@@ -173,7 +173,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     await expect.poll(() => listMeasured(0), POLL).toEqual(measured);
     const until = new Date(Date.now() - (Date.now() % 60_000)).toISOString();
     const [host = ''] = (await readHistory(0)).hosts ?? [];
-    expect(await runCli(`node top ${host} --span 1h`)).toMatch(/^web /m);
+    expect(await runCli(`host history --by-vm ${host} --span 1h`)).toMatch(/^web /m);
     await replicaAt(JOB_RUNNER).stop();
     rmSync(path.join(replicaAt(JOB_RUNNER).dataDir, 'history'), { recursive: true });
     replicaAt(JOB_RUNNER).start();

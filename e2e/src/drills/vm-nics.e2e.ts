@@ -47,7 +47,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
     for (const node of [FIRST, SECOND]) await vms().waitForNodeState(node, 'ready');
     await addLinuxImage(replica());
     const rules = ['tcp:7,80 from network', 'tcp:80 from proxy'].flatMap((rule) => ['--inbound', rule]);
-    await runCli('security-group create web --selector app=web', ...rules);
+    await runCli('network security-group create web --selector app=web', ...rules);
     for (const name of ['web', 'client']) await vms().createVm(name, { ...LINUX_GUEST, node: FIRST }, { app: name });
     for (const name of ['web', 'client']) await guest(name).signIn();
     await guest('web').run('start-web; (nc -ll -p 7 -e cat &)');
@@ -198,7 +198,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('overlay NICs', 
   it('leave no network on a node that was deleted', async () => {
     const listTables = () => network(SECOND)?.run('nft list tables');
     expect(await listTables()).toContain('quorate');
-    await runCli(`node delete ${SECOND} --yes`);
+    await runCli(`host remove ${SECOND} --yes`);
     await expect.poll(listTables, POLL).not.toContain('quorate');
   });
 

@@ -43,7 +43,7 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
       execFileSync('qemu-io', ['-c', `write -P ${byte} ${REGION}`, poolPath(volume)]);
   };
   const expectDisks = async (byte: number): Promise<void> => {
-    await runCli('vm backup wait web');
+    await runCli('vm wait --restore web');
     const volumes = await getVolumes();
     await expect.poll(listDiskFiles, POLL).toEqual(volumes);
     const read = (volume: string) => spawnSync('qemu-io', ['-rU', '-c', `read -P ${byte} ${REGION}`, poolPath(volume)]);
@@ -79,7 +79,7 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
     await runCli('vm create web --image tiny --memory 16M --disk 32M --ha --node node-a --user ada --no-start');
     await runCli('vm disk create web 32M');
     await fillDisks(BACKED_UP);
-    backupId = JSON.parse(await runCli('vm backup create web --node node-b --no-verify --json')).id;
+    backupId = JSON.parse(await runCli('backup create web --node node-b --no-verify --json')).id;
   });
 
   const restoreWithCrash = async (step: string): Promise<void> => {
@@ -128,7 +128,7 @@ describe.skipIf(!hasQemu())('restore in place', { timeout: 180_000 }, () => {
     expect(files).toContainEqual(expect.stringContaining('seed'));
     for (const name of files) rmSync(poolPath(name));
     await expect.poll(() => helpers().getNodeState('node-a'), POLL).not.toBe('ready');
-    await runCli(`vm backup restore ${backupId} --in-place --start --yes`);
+    await runCli(`restore ${backupId} --in-place --start --yes`);
     expect(await helpers().vm('web')).toMatchObject({
       spec: { ha: true },
       status: { node: 'node-b', state: 'running' },

@@ -68,7 +68,7 @@ describe.skipIf(!hasQemu())('VMs', () => {
   it('keep running through a restore, which changes no VM', {
     timeout: 180_000,
   }, async () => {
-    await runCli(1, 'backup create --replica quorate-1 --wait');
+    await runCli(1, 'cluster backup create --replica quorate-1 --wait');
     await apiAt(1).createVm('late', SMALL_VM);
     await runCli(1, 'vm set late --require-node !retired');
     await runCli(1, 'vm label late tier=db');
@@ -76,8 +76,8 @@ describe.skipIf(!hasQemu())('VMs', () => {
     await runTask(1, 'vms.delete', { name: 'b', confirm: 'b' });
     await apiAt(1).createVm('b', { ...SMALL_VM, powerState: 'stopped' });
     const before = qemuPids();
-    const [snapshot] = JSON.parse(await runCli(1, 'backup list --json')).snapshots;
-    await runCli(1, `restore apply ${snapshot.name} --yes`);
+    const [snapshot] = JSON.parse(await runCli(1, 'cluster backup list --json')).snapshots;
+    await runCli(1, `cluster restore apply ${snapshot.name} --yes`);
     await expect
       .poll(
         async () =>

@@ -88,7 +88,7 @@ export const migrateLive = async (cluster: GuestCluster, vm: string, state: Gues
 
 /** Backs up a VM without the boot test, and returns the backup. */
 export const backUp = async (cluster: GuestCluster, vm: string) => {
-  await cluster.quorate(`vm backup create ${vm} --no-verify`);
+  await cluster.quorate(`backup create ${vm} --no-verify`);
   const [backup] = ListVmBackupsOutputSchema.parse(await cluster.query('vmBackups.list', { vm })).backups;
   if (backup === undefined) throw new Error(`VM ${vm} has no backup`);
   return backup;

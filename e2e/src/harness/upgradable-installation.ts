@@ -62,7 +62,7 @@ export const startUpgrade = async (replica: Replica): Promise<void> => {
     return true;
   };
   await waitFor(requireNoBlockers, { timeoutMs: 60_000, everyMs: 500, description: 'the upgrade to be possible' });
-  expectSuccess('quorate host upgrade', await replica.quorate(['host', 'upgrade', '--yes', '--no-wait']));
+  expectSuccess('quorate cluster upgrade', await replica.quorate(['cluster', 'upgrade', '--yes', '--no-wait']));
 };
 
 export const readUpgrade = async (replica: Replica): Promise<Task> =>

@@ -38,14 +38,14 @@ const installCluster = async ([first, ...others]: Hosts): Promise<void> => {
   await Promise.all([first, ...others].map((host) => host.runOrThrow(configure, WAIT)));
   await first.runOrThrow('systemctl enable --now quorated && quorated node enable', WAIT);
   for (const [index, host] of others.entries()) {
-    const { invitation } = JSON.parse(await first.runOrThrow('quorate cluster join-token create --json', WAIT));
+    const { invitation } = JSON.parse(await first.runOrThrow('quorate host add --json', WAIT));
     await host.runOrThrow(`quorated join --invite ${invitation} --name ${host.name} --no-restart`, WAIT);
     await host.runOrThrow('systemctl enable --now quorated', WAIT);
     await waitForVoters(first, index + 2);
     await host.runOrThrow('quorated node enable', WAIT);
   }
   const nodes = VMS.map(({ node }) => `--node ${node}`).join(' ');
-  await first.runOrThrow(`quorate pool create shared --shared --path /srv/shared ${nodes}`, WAIT);
+  await first.runOrThrow(`quorate storage create shared --shared --path /srv/shared ${nodes}`, WAIT);
   for (const { name, node, options } of VMS)
     await first.runOrThrow(`quorate vm create ${name} --image tiny --memory 16M --node ${node} ${options}`, WAIT);
 };

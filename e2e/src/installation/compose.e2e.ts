@@ -45,7 +45,7 @@ it('the Compose cluster keeps its data when its containers are killed and replac
     );
     return `${url}, with ${firstLine(await runOrThrow('compose exec -T quorate-1 etcd --version'))}`;
   });
-  await step('create a backup', async () => firstLine(await quorate('backup create --wait')));
+  await step('create a backup', async () => firstLine(await quorate('cluster backup create --wait')));
   await step('kill and start all containers', () =>
     runOrThrow('compose kill; compose start').then(waitForHealthyCluster),
   );

@@ -75,7 +75,7 @@ const describeLongestGap = (members: readonly Member[], sinceMs: number): string
 /** Places the guests, makes `leader` the leader of etcd, and watches the guests' processes until the test ends. */
 const prepare = async (focus: Member, leader = focus): Promise<GuestWatch> => {
   await placeGuests(cluster, focus);
-  await cluster.api.quorate(`cluster leader transfer ${leader.name} --yes`);
+  await cluster.api.quorate(`cluster leader --transfer ${leader.name} --yes`);
   await expect.poll(() => listGuestProcesses(listHosts()).map(({ vm }) => vm), POLL).toEqual(listVms(cluster));
   const watch = watchGuestProcesses(listHosts());
   onTestFinished(watch.close);
@@ -189,7 +189,7 @@ const failOverTinyGuest = async (): Promise<string> => {
   await placeVm(cluster, getTinyVm(victim), victim);
   await placeVm(cluster, victim.writer, first);
   await placeVm(cluster, UEFI_VM, second);
-  await cluster.api.quorate(`cluster leader transfer ${victim.name} --yes`);
+  await cluster.api.quorate(`cluster leader --transfer ${victim.name} --yes`);
   await cluster.waitForWrites();
   const { id } = (await cluster.api.readVm(getTinyVm(victim))).metadata;
   const watch = watchGuestProcesses(listHosts());

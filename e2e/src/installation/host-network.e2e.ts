@@ -63,7 +63,7 @@ const startCluster = async (hosts: Hosts): Promise<void> => {
   }
   await first.runOrThrow('systemctl start quorated', WAIT);
   for (const host of others) {
-    const { invitation } = JSON.parse(await first.runOrThrow('quorate cluster join-token create --json', WAIT));
+    const { invitation } = JSON.parse(await first.runOrThrow('quorate host add --json', WAIT));
     await host.runOrThrow(
       `quorated join --no-restart --invite ${invitation} --name n${hosts.indexOf(host)} && systemctl start quorated`,
       WAIT,
@@ -74,7 +74,7 @@ const startCluster = async (hosts: Hosts): Promise<void> => {
 
 const waitUntilHealthy = async (host: SystemdHost): Promise<void> => {
   await retry(host, `quorate host list -o json | jq -e '[.items[] | select(.isOnline and .isNode)] | length == 3'`);
-  await retry(host, `quorate ha status -o json | jq -e '.state == "armed" and (.nodes | all(.isAlive))'`);
+  await retry(host, `quorate cluster ha -o json | jq -e '.state == "armed" and (.nodes | all(.isAlive))'`);
 };
 
 it('ten wrong network changes all revert, and no VM stops', INSTALLATION, async () => {
@@ -90,14 +90,14 @@ it('ten wrong network changes all revert, and no VM stops', INSTALLATION, async 
 
   await step('create a cluster of three nodes', () => startCluster(hosts).then(() => 'done'));
   await step('connect VMs to the LAN, and keep the virtual IP', async () => {
-    const output = await quorate('host network connect-lan --yes');
+    const output = await quorate('network connect-lan --yes');
     for (const host of hosts) await host.runOrThrow(`ip -brief address show br0 | grep ${host.address}/24`);
     await retry(first, `curl -ksf -m 2 https://${VIRTUAL_IP}:8080/healthz`);
     expect(await quorate('network list')).toMatch(/^lan\s+bridge/m);
     return output.trim();
   });
   await step('start an HA VM on the LAN', async () => {
-    await quorate('pool create shared --path /srv/shared --shared --node quorate-0 --node n1 --node n2');
+    await quorate('storage create shared --path /srv/shared --shared --node quorate-0 --node n1 --node n2');
     await quorate('image create tiny-linux --file /tiny-linux.qcow2');
     await quorate(`network create office --bridge br0 --cidr 10.0.0.0/24 --range ${GUEST_ADDRESS}-10.0.0.210`);
     await quorate('vm create critical --image tiny-linux --memory 128M --node n1 --pool shared --ha --network office');
@@ -161,7 +161,7 @@ it('a single host keeps only a confirmed change, also after a crash or a power c
   });
   await step('a confirmed bridge stays', async () => {
     await change('create quorate-0 br0 --type bridge --ports eth0');
-    return retry(host, 'quorate host network confirm quorate-0');
+    return retry(host, 'quorate host network apply --confirm quorate-0');
   });
   const bridged = await readState(host);
   const addAddress = async (seconds: number) => {

@@ -28,7 +28,7 @@ it('a blank host takes over the name, the vote and the network of a dead host', 
     await Promise.all([first, second, old].map((host) => host.runOrThrow(INSTALL, WAIT)));
     await first.runOrThrow('systemctl start quorated', WAIT);
     for (const host of [second, old]) {
-      const { invitation } = JSON.parse(await quorate('cluster join-token create --json'));
+      const { invitation } = JSON.parse(await quorate('host add --json'));
       await host.runOrThrow(`quorated join --name ${host.name} --invite ${invitation}`, WAIT);
     }
     await waitForVoters(first, 3);
@@ -47,7 +47,7 @@ it('a blank host takes over the name, the vote and the network of a dead host', 
     return retry(first, "quorate task show host.replace | grep 'has joined'");
   });
   await step('take over the network after the NICs are mapped', async () => {
-    const finish = `host replacement finish ${old.name}`;
+    const finish = `host replace --finish ${old.name}`;
     expect((await first.run(`quorate ${finish}`)).stderr).toContain('--nics eth0=eth0,eth1=lan7');
     const output = await quorate(`${finish} --nics eth0=eth0,eth1=lan7`);
     expect(await blank.runOrThrow('ip -brief address show br0')).toContain(`${old.address}/24`);

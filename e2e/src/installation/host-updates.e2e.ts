@@ -57,7 +57,7 @@ const createCluster = async (hosts: Hosts): Promise<string> => {
     WAIT,
   );
   for (const host of others) {
-    const { invitation } = JSON.parse(await first.runOrThrow('quorate cluster join-token create --json'));
+    const { invitation } = JSON.parse(await first.runOrThrow('quorate host add --json'));
     await host.runOrThrow(`quorated join --name ${host.name} --invite ${invitation}`, WAIT);
   }
   await waitForVoters(first, 3);
@@ -78,7 +78,7 @@ const createVm = async (host: SystemdHost): Promise<string> => {
     'quorate image create tiny-linux --file /tiny-linux.qcow2',
     "ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519",
     `quorate vm create web --node host-1 ${options}`,
-    'quorate load-balancer create shop --selector app=web --port 80 --publish 8800',
+    'quorate network load-balancer create shop --selector app=web --port 80 --publish 8800',
   ])
     await host.runOrThrow(command, WAIT);
   await retry(host, 'quorate ssh web -- -o StrictHostKeyChecking=accept-new start-web');
@@ -108,14 +108,14 @@ const checkFailedUpdate = async (hosts: Hosts, boots: readonly string[]): Promis
   const [first] = hosts;
   const bootCount = boots.length;
   await first.runOrThrow("sh /repo/publish demo 3 'echo this package is broken; exit 1'");
-  const { code, stdout } = await first.run('quorate host install-updates host-2 --yes', {
+  const { code, stdout } = await first.run('quorate host update host-2 --yes', {
     timeoutMs: UPDATE_TIMEOUT_MS,
   });
   expect({ code, stdout }).toEqual({ code: 69, stdout: expect.stringContaining('this package is broken') });
   await retry(first, 'quorate status -o json | grep HOST_OPERATION_FAILED');
   expect((await first.run('quorate host reboot host-1 --yes')).stderr).toContain('OPERATION_IN_PROGRESS');
   expect(boots).toHaveLength(bootCount);
-  await first.runOrThrow('sh /repo/publish demo 4 true && quorate host check-updates host-2', WAIT);
+  await first.runOrThrow('sh /repo/publish demo 4 true && quorate host update --check host-2', WAIT);
   const resumed = await first.runOrThrow('quorate task resume host.update --json', { timeoutMs: UPDATE_TIMEOUT_MS });
   expect(TaskSchema.parse(JSON.parse(resumed)).state).toBe('succeeded');
   expect(boots.slice(bootCount)).toEqual(['host-2']);

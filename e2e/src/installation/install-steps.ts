@@ -48,9 +48,7 @@ export const firstLine = (text: string): string => text.split('\n')[0] ?? '';
 
 /** The join command that the dashboard and the CLI offer for a host without Quorate. */
 const createInstallCommand = async (from: SystemdHost): Promise<string> => {
-  const joinToken = CreateJoinTokenOutputSchema.parse(
-    JSON.parse(await from.runOrThrow('quorate cluster join-token create --json')),
-  );
+  const joinToken = CreateJoinTokenOutputSchema.parse(JSON.parse(await from.runOrThrow('quorate host add --json')));
   if (joinToken.installCommand === null) throw new Error('the join token has no install command');
   return joinToken.installCommand.replace(/^sudo /, '');
 };

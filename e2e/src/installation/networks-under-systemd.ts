@@ -34,7 +34,7 @@ const install = async (hosts: NetworkHosts): Promise<void> => {
       await replica.write('/etc/quorate/quorate.yaml', 'node: { enabled: true, accel: tcg }\n');
       await replica.runOrThrow('rm /usr/lib/systemd/system/quorate-network.service && systemctl daemon-reload');
       await replica.runOrThrow('systemctl start quorated', WAIT);
-      const { invitation } = JSON.parse(await replica.runOrThrow('quorate node token create --json'));
+      const { invitation } = JSON.parse(await replica.runOrThrow('quorate host add --vms-only --json'));
       await agent.runOrThrow(`quorated agent --invite ${invitation}`, WAIT);
       await retry(replica, 'systemctl is-active quorate-network');
       await replica.runOrThrow('quorated node enable', WAIT);
@@ -51,7 +51,7 @@ const install = async (hosts: NetworkHosts): Promise<void> => {
     const options = '--image tiny-linux --memory 128M --user demo --ssh-key /root/.ssh/id_ed25519.pub --label app=web';
     await replica.runOrThrow(`quorate vm create web1 --node quorate-0 --forward 22222:22 ${options}`, WAIT);
     await replica.runOrThrow(`quorate vm create web2 --node ${agent.name} ${options}`, WAIT);
-    await replica.runOrThrow('quorate load-balancer create shop --selector app=web --port 80 --publish 8800');
+    await replica.runOrThrow('quorate network load-balancer create shop --selector app=web --port 80 --publish 8800');
     await startWebServer(replica, 'web1');
     return startWebServer(replica, 'web2');
   });

@@ -65,7 +65,7 @@ it(
 
     await step('an upgrade is rejected until every replica has the release', async () => {
       await packaged.runOrThrow('apt-get install -y --no-install-recommends /next/quorate*.deb', WAIT);
-      const { stderr } = await packaged.run('quorate host upgrade --yes', WAIT);
+      const { stderr } = await packaged.run('quorate cluster upgrade --yes', WAIT);
       expect(stderr).toContain(`has Quorate ${QUORATE_VERSION} installed`);
       return stderr;
     });
@@ -78,7 +78,7 @@ it(
       expect(await listMembers(packaged)).toMatchObject(Array(3).fill({ quorateVersion: QUORATE_VERSION }));
       return output;
     });
-    await step('upgrade', () => packaged.runOrThrow('quorate host upgrade --yes', WAIT));
+    await step('upgrade', () => packaged.runOrThrow('quorate cluster upgrade --yes', WAIT));
     await expect
       .poll(() => listMembers(packaged), { timeout: WAIT_MS })
       .toMatchObject(Array(3).fill({ quorateVersion: NEXT_VERSION, etcdVersion }));

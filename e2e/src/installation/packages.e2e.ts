@@ -68,8 +68,8 @@ const testInstallation = async (hosts: Hosts): Promise<void> => {
     return firstLine(await first.runOrThrow('quorate cluster status'));
   });
   await step('change the backup directory and create a backup', async () => {
-    await first.runOrThrow('quorate backup policy set --yes --dir /var/backups/quorate');
-    const backupOutput = await first.runOrThrow('quorate backup create --wait', { timeoutMs: WAIT_MS });
+    await first.runOrThrow('quorate cluster backup policy set --yes --dir /var/backups/quorate');
+    const backupOutput = await first.runOrThrow('quorate cluster backup create --wait', { timeoutMs: WAIT_MS });
     return `${firstLine(backupOutput)}; on the disk: ${(await first.runOrThrow('ls /var/backups/quorate')).split('\n')[0]}`;
   });
   await step('one host reboots, another loses its power', async () => {

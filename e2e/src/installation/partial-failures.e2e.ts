@@ -100,7 +100,7 @@ const useOtherHosts = async ({ peer, witness }: Roles): Promise<void> => {
   const name = `during-${Date.now() % 100_000}`;
   await quorate(`vm create ${name} ${TINY_OPTIONS} --node ${peer.name}`);
   await quorate(`vm snapshot create ${name} first`);
-  await quorate(`vm backup create ${name}`);
+  await quorate(`backup create ${name}`);
   await quorate(`vm stop ${name} --force`);
   await quorate(`vm delete ${name} --yes`);
 };
@@ -152,7 +152,7 @@ const prepare = async (): Promise<Roles> => {
   const victim = await findCephLeader(cluster);
   const [peer, witness] = cluster.members.filter((member) => member !== victim) as [Member, Member];
   await placeGuests(cluster, witness);
-  await cluster.api.quorate(`cluster leader transfer ${victim.name} --yes`);
+  await cluster.api.quorate(`cluster leader --transfer ${victim.name} --yes`);
   return { victim, peer, witness };
 };
 

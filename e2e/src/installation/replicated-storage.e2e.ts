@@ -41,8 +41,8 @@ const enableStorage = async (): Promise<string> => {
   cluster = await createStorageCluster(getPackages());
   await cluster.install();
   await setUpStorage(cluster);
-  await quorate('backup create --replica quorate-0 --wait');
-  backupName = JSON.parse(await quorate('backup list --json')).snapshots[0].name;
+  await quorate('cluster backup create --replica quorate-0 --wait');
+  backupName = JSON.parse(await quorate('cluster backup list --json')).snapshots[0].name;
   return quorate('vm list');
 };
 
@@ -82,7 +82,7 @@ const checkPorts = async (): Promise<string> => {
 /** Each host becomes etcd's leader first, so the host of Ceph's leader fails with both roles. */
 const partitionEachHost = async (): Promise<string> => {
   for (const member of cluster.members) {
-    await quorate(`cluster leader transfer ${member.name} --yes`);
+    await quorate(`cluster leader --transfer ${member.name} --yes`);
     await step(`partition ${member.name}`, () => failOver(cluster, member, member.host.setPartitioned));
     if (member !== cluster.members.at(-1)) await step('verify', () => cluster.verify());
   }
@@ -119,11 +119,11 @@ const updateAllHosts = async (): Promise<string> => {
   for (const { host } of members) await host.write('/repo/publish', PUBLISH);
   await onAll('sh /repo/publish demo 1 true && dpkg -i /repo/demo.deb && sh /repo/publish demo 2 true');
   await onAll("echo 'deb [trusted=yes] file:/repo ./' > /etc/apt/sources.list");
-  await quorate('host check-updates');
+  await quorate('host update --check');
   const guestBoots = listBoots();
   const sinceMs = performance.now();
   const hostBoots = bootAfterShutdown(members.map(({ host }) => host));
-  await quorate('host install-updates --all --yes --no-wait');
+  await quorate('host update --all --yes --no-wait');
   const readFinished = async () => {
     const operation = TaskSchema.parse(await api.query('tasks.get', { id: 'host.update' }));
     return operation.state === 'running' ? null : operation;
@@ -177,7 +177,7 @@ const restoreEtcd = async (): Promise<string> => {
   await placeVm(cluster, cluster.members[0].writer, cluster.members[1]);
   const before = await listOsds();
   const { generation } = await cluster.api.readCluster();
-  await quorate(`restore apply ${backupName} --yes --accept`);
+  await quorate(`cluster restore apply ${backupName} --yes --accept`);
   await expect.poll(async () => (await cluster.api.readCluster()).generation, POLL).toBeGreaterThan(generation);
   expect(await listOsds()).toEqual(before);
   return 'Ceph has the same disks';
@@ -203,11 +203,11 @@ const fillPool = async (): Promise<string> => {
   expect(health).toBe('unavailable');
 
   await quorate('vm stop filler --force');
-  await quorate('storage release-reserve');
+  await quorate('storage repair --release-reserve');
   await quorate('vm delete filler --yes');
   await expect.poll(listChecks, POLL).not.toContain('STORAGE_FULL');
   await expect.poll(listChecks, POLL).not.toContain('STORAGE_NEARLY_FULL');
-  await quorate('storage restore-reserve');
+  await quorate('storage repair --restore-reserve');
   expect((await cluster.api.readStorage()).capacity?.isReserveReleased).toBe(false);
   return problems[0]?.remedy ?? '';
 };
@@ -226,7 +226,7 @@ const replaceDeadHost = async (): Promise<string> => {
   );
   await blank.runOrThrow(started.joinCommand, WAIT);
   await expect.poll(() => cluster.api.query('hostReplacements.get', { name }), POLL).toMatchObject({ state: 'joined' });
-  const output = await quorate(`host replacement finish ${name} --restore-vms`);
+  const output = await quorate(`host replace --finish ${name} --restore-vms`);
   member.host = blank;
   member.disk = blank.disks[0]?.id ?? '';
   await quorate(`storage add-disk ${await selectDisks(cluster, 'add-disk', [`${name}:${member.disk}`])}`);
@@ -244,20 +244,20 @@ const setAddress = ({ networkNamespace }: SystemdHost, address: string): void =>
 /** The old address then returns, as it does when a network change is reverted. */
 const changeAddress = async (): Promise<string> => {
   const { name, host } = cluster.members[1];
-  await quorate(`node drain ${name} --yes`);
+  await quorate(`host maintenance --vms-only ${name} --yes`);
   const boots = listBoots();
   const durations: string[] = [];
   const addresses = ['10.0.0.101', host.address];
   for (const address of addresses) {
     const sinceMs = performance.now();
     setAddress(host, address);
-    await expect.poll(() => quorate('pool show replicated'), POLL).toContain(`${address}:${CEPH_MONITOR_PORT}`);
+    await expect.poll(() => quorate('storage show replicated'), POLL).toContain(`${address}:${CEPH_MONITOR_PORT}`);
     await cluster.waitUntilHealthy();
     durations.push(formatSeconds(performance.now() - sinceMs));
     const filtered = /ip daddr \{ (.*?) \}/.exec(await host.runOrThrow('nft list table inet quorate_ceph'))?.[1];
     expect(filtered?.split(', ').toSorted()).toEqual(addresses.toSorted());
   }
-  await quorate(`node uncordon ${name}`);
+  await quorate(`host set --schedulable ${name}`);
   await placeVm(cluster, cluster.members[1].writer, cluster.members[1]);
   await cluster.waitForWrites();
   expect(listBoots()).toEqual(boots);

@@ -57,7 +57,7 @@ export const installCluster = async (members: readonly [NamedHost, ...NamedHost[
   await Promise.all(members.map(({ host }) => host.runOrThrow(INSTALL_NODE, WAIT)));
   await first.runOrThrow('systemctl enable --now quorated && quorated node enable', WAIT);
   for (const [index, { name, host }] of others.entries()) {
-    const { invitation } = JSON.parse(await createApi(first).quorate('cluster join-token create --json'));
+    const { invitation } = JSON.parse(await createApi(first).quorate('host add --json'));
     await host.runOrThrow(`quorated join --invite ${invitation} --name ${name} --no-restart`, WAIT);
     await host.runOrThrow('systemctl enable --now quorated', WAIT);
     await waitForVoters(first, index + 2);

@@ -56,14 +56,14 @@ export const checkTransfersUnderSystemd = async ({ replica, replicaNode, agent }
     return expectMigrated(agent, 'relayed');
   });
   await step('back up the running VM to the other node twice, and restore the incremental backup', async () => {
-    const backUp = `vm backup create data --to node --node ${replicaNode}`;
+    const backUp = `backup create data --to node --node ${replicaNode}`;
     await quorate(`${backUp} --no-verify`);
     await writeInGuest(agent);
     await quorate(backUp);
-    const [latest] = ListVmBackupsOutputSchema.parse(JSON.parse(await quorate('vm backup list data -o json'))).backups;
+    const [latest] = ListVmBackupsOutputSchema.parse(JSON.parse(await quorate('backup list data -o json'))).backups;
     if (!latest?.isIncremental) throw new Error(`the second backup is not incremental: ${JSON.stringify(latest)}`);
-    await quorate(`vm backup restore ${latest.id} --name restored --node ${agent.name}`);
-    await quorate('vm backup wait restored');
+    await quorate(`restore ${latest.id} --name restored --node ${agent.name}`);
+    await quorate('vm wait --restore restored');
     await quorate('vm stop data');
     await agent.runOrThrow(`qemu-img compare ${getDiskPattern('data')} ${getDiskPattern('restored')}`);
     for (const name of ['data', 'restored']) await quorate(`vm delete ${name} --yes`);

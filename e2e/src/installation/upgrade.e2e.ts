@@ -31,12 +31,12 @@ const checkFailedSource = async (hosts: Hosts): Promise<string> => {
   const [replica, node] = hosts;
   await node.write('/etc/apt/sources.list.d/down.list', 'deb http://127.0.0.1:9/ stable main\n');
   await node.runOrThrow('mv /etc/apt/sources.list /root');
-  expectFailure(await replica.run(`quorate host install-updates ${node.name} --yes`, WAIT), 'No package source');
+  expectFailure(await replica.run(`quorate host update ${node.name} --yes`, WAIT), 'No package source');
   await node.runOrThrow('mv /root/sources.list /etc/apt');
   const stdout = await replica.runOrThrow('quorate task resume host.update', WAIT);
   expect(stdout).toMatch(/Updates may be missing.*127\.0\.0\.1:9/);
   await replica.runOrThrow('sh /repo/publish demo 2 true');
-  await replica.runOrThrow(`quorate host install-updates ${node.name} --yes --no-wait`, WAIT);
+  await replica.runOrThrow(`quorate host update ${node.name} --yes --no-wait`, WAIT);
   await expect.poll(() => node.isOn(), { timeout: WAIT.timeoutMs, interval: 2_000 }).toBe(false);
   await node.boot();
   const readStatus = () => replica.runOrThrow('quorate task show host.update');
@@ -50,13 +50,16 @@ const checkFailedSource = async (hosts: Hosts): Promise<string> => {
 const checkUpgrade = async (hosts: Hosts): Promise<string> => {
   const [replica, node] = hosts;
   await replica.runOrThrow('sh /repo/publish demo 3 true');
-  const offers = await replica.runOrThrow('quorate host check-updates', WAIT);
+  const offers = await replica.runOrThrow('quorate host update --check', WAIT);
   expect(offers.split(`Quorate ${NEXT_VERSION} available`)).toHaveLength(3);
   for (const host of [REPLICA_NODE, node.name])
     await replica.runOrThrow(`quorate vm create on-${host} --image tiny --memory 16M --node ${host}`, WAIT);
   const pids = await onAll(hosts, VM_PID);
 
-  expectFailure(await replica.run('quorate host upgrade --yes', WAIT), 'would upgrade or remove other packages: demo.');
+  expectFailure(
+    await replica.run('quorate cluster upgrade --yes', WAIT),
+    'would upgrade or remove other packages: demo.',
+  );
   await node.runOrThrow('dpkg -i /repo/demo.deb && touch /broken');
   expectFailure(
     await replica.run('quorate task resume host.upgrade', WAIT),
@@ -67,7 +70,7 @@ const checkUpgrade = async (hosts: Hosts): Promise<string> => {
   expect((await replica.runOrThrow(LIST_VERSIONS)).trim()).toBe(QUORATE_VERSION);
   await node.runOrThrow('dpkg --configure demo && rm /broken');
   await replica.runOrThrow('quorate task cancel host.upgrade', WAIT);
-  const output = await replica.runOrThrow('quorate host upgrade --yes', WAIT);
+  const output = await replica.runOrThrow('quorate cluster upgrade --yes', WAIT);
 
   expect(await onAll(hosts, `dpkg --audit; ${LIST_VERSIONS}`)).toEqual([NEXT_VERSION, NEXT_VERSION]);
   await expect.poll(() => listMembers(replica), { timeout: 60_000 }).toMatchObject([UPGRADED]);
@@ -75,7 +78,7 @@ const checkUpgrade = async (hosts: Hosts): Promise<string> => {
     (await replica.runOrThrow('quorate node list --json')).match(/(?<="quorateVersion": ?")[^"]+/g);
   await expect.poll(listAgents, { timeout: 60_000, interval: 2_000 }).toEqual([NEXT_VERSION, NEXT_VERSION]);
   expect(await onAll(hosts, VM_PID)).toEqual(pids);
-  expect((await replica.run('quorate host upgrade --yes', WAIT)).stderr).toContain('No release newer');
+  expect((await replica.run('quorate cluster upgrade --yes', WAIT)).stderr).toContain('No release newer');
   return output;
 };
 
@@ -128,7 +131,7 @@ it('upgrades three replicas while their HA VMs keep running', INSTALLATION, asyn
   const { quorate, readVm } = createApi(first);
   await installCluster(members);
   await quorate(
-    `pool create shared --path /srv/shared --shared ${members.map(({ name }) => `--node ${name}`).join(' ')}`,
+    `storage create shared --path /srv/shared --shared ${members.map(({ name }) => `--node ${name}`).join(' ')}`,
   );
   for (const { name } of members)
     await quorate(`vm create on-${name} --image tiny --memory 16M --node ${name} --pool shared --ha`);
@@ -136,9 +139,9 @@ it('upgrades three replicas while their HA VMs keep running', INSTALLATION, asyn
   await addNextRelease(hosts, repository);
   await first.write('/repo/publish', PUBLISH);
   await first.runOrThrow('sh /repo/publish demo 1 true', WAIT);
-  await quorate('host check-updates');
+  await quorate('host update --check');
 
-  await step('upgrade', () => quorate('host upgrade --yes'));
+  await step('upgrade', () => quorate('cluster upgrade --yes'));
   expect(await quorate('task show host.upgrade')).toMatch(/The cluster backup \S+ was created first/);
   await expect.poll(() => listMembers(first), { timeout: 60_000 }).toMatchObject(Array(3).fill(UPGRADED));
   expect(await onAll(hosts, VM_PID)).toEqual(pids);

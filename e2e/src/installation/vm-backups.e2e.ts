@@ -90,12 +90,12 @@ const checkSnapshotAndClone = async ({ agent, quorate, getDataDiskPath, typeInGu
 
 const createVerifiedBackup = async ({ quorate }: Cluster): Promise<VmBackup> => {
   const getBackup = async (): Promise<VmBackup> => {
-    const [backup] = ListVmBackupsOutputSchema.parse(JSON.parse(await quorate('vm backup list data -o json'))).backups;
+    const [backup] = ListVmBackupsOutputSchema.parse(JSON.parse(await quorate('backup list data -o json'))).backups;
     if (backup === undefined) throw new Error('the VM has no backup');
     return backup;
   };
   await step('back up the VM, and boot a test VM from the repository', async () => {
-    await quorate(`vm backup create data --to node --node ${REPLICA_NODE}`);
+    await quorate(`backup create data --to node --node ${REPLICA_NODE}`);
     const { verification } = await getBackup();
     expect(verification?.outcome, verification?.message).toBe('passed');
     return `${verification?.message}`;
@@ -108,7 +108,7 @@ const checkInstantRestore = (cluster: Cluster, { id }: VmBackup): Promise<void> 
     const { replica, agent, quorate, getVm, getDataDiskPath, typeInGuest } = cluster;
     // At this rate, the copy of the random data would take more than 100 seconds.
     await replica.runOrThrow('tc qdisc add dev eth0 root tbf rate 8mbit burst 128k latency 50ms');
-    await quorate(`vm backup restore ${id} --name restored --node ${agent.name} --start`);
+    await quorate(`restore ${id} --name restored --node ${agent.name} --start`);
     await typeInGuest('restored', 'DC', 'count 1');
     const diskPath = await getDataDiskPath('restored');
     const { pid } = (await getVm('restored')).status;
@@ -117,7 +117,7 @@ const checkInstantRestore = (cluster: Cluster, { id }: VmBackup): Promise<void> 
     await agent.runOrThrow('systemctl restart quorate-agent', WAIT);
     expect(await agent.runOrThrow(`qemu-img info -U ${diskPath}`)).toContain('backing file:');
     await replica.runOrThrow('tc qdisc delete dev eth0 root');
-    await quorate('vm backup wait restored');
+    await quorate('vm wait --restore restored');
     await typeInGuest('restored', 'D', 'disk 2');
     await typeInGuest('restored', 'C', 'count 2');
     expect((await getVm('restored')).status.pid).toBe(pid);
@@ -128,7 +128,7 @@ const checkInstantRestore = (cluster: Cluster, { id }: VmBackup): Promise<void> 
   });
 
 const checkFileRestore = async ({ replica, agent, quorate }: Cluster, { id }: VmBackup): Promise<void> => {
-  const listFiles = () => replica.run(`quorate vm backup files list ${id} /disk1 --all`, APPLIANCE_WAIT);
+  const listFiles = () => replica.run(`quorate backup files list ${id} /disk1 --all`, APPLIANCE_WAIT);
   const missingMessage = 'does not have libguestfs (install it with "apt install --no-install-recommends libguestfs0")';
   await step('file restore names the missing package', async () => {
     const { code, stderr } = await listFiles();
@@ -144,7 +144,7 @@ const checkFileRestore = async ({ replica, agent, quorate }: Cluster, { id }: Vm
     const description = 'the node to report libguestfs';
     const { stdout, stderr } = await waitFor(tryList, { ...APPLIANCE_WAIT, everyMs: 2_000, description });
     expect(stdout, stderr).toContain('note');
-    await quorate(`vm backup files download ${id} /disk1/note --to /root/note`);
+    await quorate(`backup files download ${id} /disk1/note --to /root/note`);
     expect(await replica.runOrThrow('cat /root/note')).toBe('hello\n');
     const uid = await agent.runOrThrow(
       `ps -o euid= -p $(systemctl show --value --property MainPID ${APPLIANCE_UNITS})`,
@@ -162,10 +162,10 @@ const checkFileRestore = async ({ replica, agent, quorate }: Cluster, { id }: Vm
 
 const checkMaintenance = ({ replica, agent, quorate }: Cluster, { id, repository }: VmBackup): Promise<void> =>
   step("change the trusted nodes and the repository's password, and purge the deleted backup", async () => {
-    await quorate(`node trust ${agent.name}`);
-    await quorate(`node untrust ${agent.name}`);
-    await quorate(`vm backup repository change-password ${repository}`);
-    await quorate(`vm backup delete ${id} --yes`);
+    await quorate(`host set --trust ${agent.name}`);
+    await quorate(`host set --untrust ${agent.name}`);
+    await quorate(`backup repository password --change ${repository}`);
+    await quorate(`backup delete ${id} --yes`);
     const purged = JSON.parse(await replica.runOrThrow('quorated backup purge --vms --confirm purge --json', WAIT));
     expect(purged).toMatchObject({ vmBackups: [id], pruneJobs: [expect.any(String)] });
     await quorate(`job wait ${purged.pruneJobs[0]}`);

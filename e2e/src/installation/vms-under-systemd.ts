@@ -69,7 +69,7 @@ export const setUpNodes = async ([replica, agent]: readonly [SystemdHost, System
     );
     await replica.runOrThrow('mkdir /srv/fast && systemctl start quorated && quorated node enable', WAIT);
     await agent.runOrThrow(
-      `quorated agent --invite ${JSON.parse(await quorate('node token create --json')).invitation}`,
+      `quorated agent --invite ${JSON.parse(await quorate('host add --vms-only --json')).invitation}`,
       WAIT,
     );
     assertTrue(
@@ -95,7 +95,7 @@ export const checkVmsUnderSystemd = async ([replica, agent]: readonly [SystemdHo
   await setUpNodes([replica, agent]);
   await checkTransfersUnderSystemd({ replica, replicaNode: REPLICA_NODE, agent });
   await step('create three VMs, one of them in a pool under /srv', async () => {
-    await quorate(`pool create fast --path /srv/fast --node ${REPLICA_NODE}`);
+    await quorate(`storage create fast --path /srv/fast --node ${REPLICA_NODE}`);
     for (const name of ['app', 'web', 'db']) {
       const pool = name === 'db' ? '--pool fast --user ada --forward 22222:22' : '';
       await quorate(
@@ -130,9 +130,9 @@ export const checkVmsUnderSystemd = async ([replica, agent]: readonly [SystemdHo
     async () => {
       await quorate('vm snapshot create db warm --memory && quorate vm resize db 2M');
       // The backup then goes to the agent, which must write the repository in its sandbox.
-      await quorate(`node trust ${agent.name}`);
+      await quorate(`host set --trust ${agent.name}`);
       // The unit can write only to the disks that it was started with, so the new disk must be passed as an open file.
-      await quorate('vm disk create db 1M && quorate vm resize db 2M --disk 1 && quorate vm backup create db');
+      await quorate('vm disk create db 1M && quorate vm resize db 2M --disk 1 && quorate backup create db');
       await replica.runOrThrow(
         `systemctl kill --signal STOP 'quorate-vm-db-*' && quorate vm stop db --force && quorate vm snapshot revert db warm --yes`,
         WAIT,
@@ -180,7 +180,7 @@ export const checkVmsUnderSystemd = async ([replica, agent]: readonly [SystemdHo
   await checkStopDuringStart(replica);
   await step('uninstall the packages while an HA VM is running', async () => {
     await replica.runOrThrow('mkdir /srv/shared');
-    await quorate(`pool create shared --path /srv/shared --shared --node ${REPLICA_NODE}`);
+    await quorate(`storage create shared --path /srv/shared --shared --node ${REPLICA_NODE}`);
     await quorate(`vm create critical --image tiny --memory 16M --node ${REPLICA_NODE} --pool shared --ha`);
     await replica.runOrThrow('systemctl daemon-reload');
     const loadStates = await replica.runOrThrow("systemctl show --value --property LoadState 'quorate-helper-*'");

@@ -127,7 +127,7 @@ describe('the disks of a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
 
   it('deletes a pool only without VMs and backups', async () => {
     expect(await readError('host disk delete-pool h1 safe --erase-files --yes')).toContain('IN_USE');
-    await cli('vm poweroff db');
+    await cli('vm stop --force db');
     await cli('vm delete db --yes');
     // The cluster has no record of this backup, as after a restore.
     const snapshots = '/mnt/quorate/safe/restic/r/snapshots';
@@ -144,13 +144,13 @@ describe('the disks of a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
   it('mounts an NFS export, also on a node that joins later, and unmounts it', async () => {
     const nfs = await getHosts().addNfsServer();
     const source = await nfs.addExport('vms', { options: NFS_EXPORT_OPTIONS, owner: String(NFS_OWNER_ID) });
-    expect(await readError(`host disk mount-nfs nas ${source}-missing`)).toContain('cannot mount');
-    await cli(`host disk mount-nfs nas ${source}`);
+    expect(await readError(`storage create nas --nfs ${source}-missing`)).toContain('cannot mount');
+    await cli(`storage create nas --nfs ${source}`);
     const second = await getHosts().addNode('h2', { memoryBytes: GIB });
     const readPool = async () => poolKind.resourceSchema.parse(await replica().query('pools.get', { name: 'nas' }));
     await getHosts().waitFor(async () => (await readPool()).spec.nodes?.includes('h2'), 'h2 to be added to the pool');
     expect((await readPool()).status.supportsLocks).toBe(true);
-    await cli('host disk unmount-nfs nas --yes');
+    await cli('storage delete --unmount nas --yes');
     for (const node of [host, second])
       expect(await node.run('ls /mnt/quorate /etc/systemd/system; cat /proc/mounts')).not.toMatch(/\bnas\b/);
   });

@@ -205,7 +205,7 @@ describe('the installer image', { timeout: 4 * SERVER_TIMEOUT_MS }, () => {
   });
 
   it('installs again after a power cut, and joins the cluster unattended although the image stays attached', async () => {
-    const { invitation } = JSON.parse(await onFirst('quorate cluster join-token create --ttl 2h --json'));
+    const { invitation } = JSON.parse(await onFirst('quorate host add --ttl 2h --json'));
     await bootSecondFromCd({ invitation });
     await second.waitForConsole(/contains an interrupted installation/);
     await second.waitForConsole(/Copying the system/);

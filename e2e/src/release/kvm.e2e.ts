@@ -41,7 +41,7 @@ describe('KVM on a real host', { timeout: 2 * STEP_TIMEOUT_MS }, () => {
   it("uses direct I/O, io_uring and an I/O thread within the agent's sandbox", async () => {
     const commandLine = await host.run(`xargs -0 </proc/${(await getVm()).status.pid}/cmdline`);
     for (const option of [/aio\W+io_uring/, /direct\W+(true|on)/, /iothread/]) expect(commandLine).toMatch(option);
-    await cli('vm poweroff web');
+    await cli('vm stop --force web');
   });
 
   it("imports and boot-tests a Proxmox VE backup within the agent's sandbox", async () => {
@@ -53,7 +53,7 @@ describe('KVM on a real host', { timeout: 2 * STEP_TIMEOUT_MS }, () => {
     await cli(`vm import ${file} --source-is-off --start`);
     const log = `${host.getVmDir((await getVm('shop')).metadata.id)}/console.log`;
     await host.run(`until grep -aq '${TINY_GREETING}' ${log}; do sleep 1; done`);
-    await cli('vm poweroff shop');
+    await cli('vm stop --force shop');
   });
 
   it('migrates a Linux guest live to a node without vhost-net and back, and its NIC keeps working', async () => {
@@ -71,7 +71,7 @@ describe('KVM on a real host', { timeout: 2 * STEP_TIMEOUT_MS }, () => {
       expect(await node.runInGuest(id, ping)).toContain('1 packets received');
       expect((await cli('vm nic list linux')).stdout).toContain(`${node === host ? 'with' : 'without'} vhost-net`);
     }
-    await cli('vm poweroff linux');
+    await cli('vm stop --force linux');
   });
 
   it('reports a missing /dev/kvm, and does not emulate the VM', async () => {

@@ -96,7 +96,7 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     for (const [pool, options] of Object.entries(POOLS)) {
       const source = await nfs.addExport(pool);
       await Promise.all([first, second].map((host) => host.mountNfs(source, `/mnt/${pool}`, options)));
-      const documented = findCommand(readDocumentedCommands(), 'quorate pool create nas');
+      const documented = findCommand(readDocumentedCommands(), 'quorate storage create nas');
       await runCli(
         documented
           .replace('quorate ', '')

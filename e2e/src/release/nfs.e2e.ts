@@ -55,7 +55,7 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
   /** Exports and mounts a directory, and returns the command that creates its pool. */
   const share = async ({ pool, mount, ...settings }: Share): Promise<string> => {
     await host.mountNfs(await nfs.addExport(pool, settings), `/mnt/${pool}`, mount);
-    return `pool create ${pool} --shared --path /mnt/${pool} --node h1`;
+    return `storage create ${pool} --shared --path /mnt/${pool} --node h1`;
   };
 
   /** Runs qemu-io commands in the VM's process, through the device of a disk, and expects that they succeed. */
@@ -147,13 +147,13 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     await cli('vm migrate on-v3-squash --pool v42-squash');
     await cli('vm clone on-v3-squash copy --start');
     await runIo('copy', 1, ['write -P 4 40M 4k']);
-    await cli('node trust h1');
-    await cli('vm backup create copy --pool v41-squash --no-verify');
+    await cli('host set --trust h1');
+    await cli('backup create copy --pool v41-squash --no-verify');
     await cli('vm delete copy --yes');
     const { backups } = ListVmBackupsOutputSchema.parse(await replica().query('vmBackups.list', { vm: 'copy' }));
-    await cli(`vm backup restore ${backups[0]?.id} --start`);
+    await cli(`restore ${backups[0]?.id} --start`);
     await runIo('copy', 1, ['read -P 4 40M 4k', 'write -P 5 48M 4k']);
-    await cli('vm backup wait copy');
+    await cli('vm wait --restore copy');
     await runIo('copy', 1, ['read -P 4 40M 4k', 'read -P 5 48M 4k']);
     await cli('vm delete copy --yes');
   });

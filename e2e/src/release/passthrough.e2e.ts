@@ -83,21 +83,21 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     expect(devices.find(({ address }) => address === NVME)).toMatchObject({ driver: 'nvme', problem: null });
     for (const reason of ['holds the operating system', 'network interface eth0', 'watchdog']) {
       const address = devices.find(({ problem }) => problem?.includes(reason))?.address;
-      expect(await readError(`device create own --map h1=${address}`)).toContain(reason);
+      expect(await readError(`host device create own --map h1=${address}`)).toContain(reason);
     }
   });
 
   it('records the slot and the serial number of a card without a driver', async () => {
-    await cli(`device create nic --map h1=${NIC}`);
+    await cli(`host device create nic --map h1=${NIC}`);
     // QEMU derives the Device Serial Number of this model from the MAC address.
     expect(JSON.parse(await host.run(`cat ${RECORDS_FILE}`)).mappings).toMatchObject([
       { location: '\\_SB_.PCI0/12.0=0x10d3', serial: '525400ffff123499' },
     ]);
-    await cli('device delete nic --yes');
+    await cli('host device delete nic --yes');
   });
 
   it('boots a guest from an NVMe drive, which the guest writes to', async () => {
-    await cli(`device create ssd --map h1=${NVME} --grant default`);
+    await cli(`host device create ssd --map h1=${NVME} --grant default`);
     await cli('vm create pci --memory 32M --disk 16M --network none --device ssd,boot');
     await waitForBoots('pci', 1);
     await type('pci', 'CW', 'disk 1');
@@ -124,7 +124,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     await host.run('losetup --detach /dev/loop0');
     await waitForBoots('pci', 2);
     await type('pci', 'D', 'disk 1');
-    await cli('vm poweroff pci');
+    await cli('vm stop --force pci');
     await waitForDriver('nvme');
   });
 
@@ -147,12 +147,12 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     await cli('vm start pci');
     await waitForBoots('pci', 3);
     expect(await host.run('cat /proc/mdstat')).not.toContain('md9');
-    await cli('vm poweroff pci');
+    await cli('vm stop --force pci');
     await waitForDriver('nvme');
   });
 
   it('boots a guest from a USB disk, and again after the disk was moved to another port', async () => {
-    await cli(`device create stick --map h1=${USB_ID} --grant default`);
+    await cli(`host device create stick --map h1=${USB_ID} --grant default`);
     await cli('vm create usb --memory 32M --disk 16M --network none --device stick,boot');
     await waitForBoots('usb', 1);
     await type('usb', 'CW', 'disk 1');
@@ -166,7 +166,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     await changeHardware('device_add', { ...USB_DISK, port: '2' });
     await waitForDetail(false);
     // The firmware looks for USB disks only during a boot.
-    await cli('vm reset usb');
+    await cli('vm reboot --force usb');
     await waitForBoots('usb', 2);
     await type('usb', 'D', 'disk 1');
     expect((await getVm('usb')).status.pid).toBe(pid);
@@ -184,7 +184,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
 
   it('does not start a VM with an identical disk that has taken the port of its own disk', async () => {
     await cli('vm delete usb --yes');
-    await cli('device delete stick --yes');
+    await cli('host device delete stick --yes');
     const listPorts = async () =>
       (await list()).devices.filter(({ id }) => id === USB_ID).map(({ address }) => address);
     const countDisks = async () => Number(await host.run('lsblk -dno TRAN | grep -c usb || true'));
@@ -197,7 +197,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     };
     await replug(['stick'], ['stick', 'twin']);
     const [first, second] = await listPorts();
-    await cli(`device create stick --map h1=${first} --grant default`);
+    await cli(`host device create stick --map h1=${first} --grant default`);
     await cli('vm create usb --memory 32M --disk 16M --network none --device stick,boot --no-start');
     await replug(['stick', 'twin'], ['twin', 'stick']);
     await waitForMissingCheck(true);
@@ -205,9 +205,9 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     const { disks } = ListHostDisksOutputSchema.parse(await queryHost('hostDisks.list'));
     expect(disks.find(({ id }) => id.includes('stick'))?.use).toMatchObject({ kind: 'reserved' });
 
-    await cli('vm poweroff usb');
+    await cli('vm stop --force usb');
     await cli('vm set usb --device none');
-    await cli(`device set stick --map h1=${second}`);
+    await cli(`host device set stick --map h1=${second}`);
     await cli('vm set usb --device stick,boot');
     await cli('vm start usb');
     await waitForBoots('usb', 1);

@@ -51,10 +51,10 @@ export const startDemoCluster = async (cluster: Cluster, log: (line: string) => 
   await createUsersAndData(quorate, cluster.dir);
   await createJobsAndAlerts(quorate, await startWebhookReceiver());
   await replica.mutate('recoveryKit.create', { passphrase: randomBytes(18).toString('base64url') });
-  await quorate('vm backup create db-1');
-  await quorate('vm backup create web-1');
-  const backupName = /quorate-[\w-]+\.db/.exec(await quorate('backup create --wait --json'))?.[0];
-  if (backupName === undefined) throw new Error('"quorate backup create" did not print the name of the backup');
+  await quorate('backup create db-1');
+  await quorate('backup create web-1');
+  const backupName = /quorate-[\w-]+\.db/.exec(await quorate('cluster backup create --wait --json'))?.[0];
+  if (backupName === undefined) throw new Error('"quorate cluster backup create" did not print the name of the backup');
 
   // These changes give the comparison with the backup something to show.
   await quorate('user delete contractor --yes');
@@ -100,7 +100,7 @@ const createProjects = async (cluster: Cluster, quorate: Quorate): Promise<strin
 
 const createWebService = async (quorate: Quorate): Promise<void> => {
   await quorate(
-    'security-group create web --selector app=web',
+    'network security-group create web --selector app=web',
     '--inbound',
     'tcp:22,80 from proxy',
     '--inbound',
@@ -112,7 +112,7 @@ const createWebService = async (quorate: Quorate): Promise<void> => {
       timeoutMs: COMMAND_TIMEOUT_MS,
       everyMs: 3_000,
     });
-  await quorate('load-balancer create shop --selector app=web --port 80 --publish 18080');
+  await quorate('network load-balancer create shop --selector app=web --port 80 --publish 18080');
 };
 
 const createUsersAndData = async (quorate: Quorate, dir: string): Promise<void> => {
@@ -132,8 +132,8 @@ const createJobsAndAlerts = async (quorate: Quorate, webhookUrl: string): Promis
   const payload = JSON.stringify({ url: webhookUrl });
   await quorate(`alert channel set on-call --kind webhook --severity critical --url ${webhookUrl}`);
   await quorate(`alert channel set ops-chat --kind slack --severity warning --url ${webhookUrl}`);
-  await quorate('schedule set db-1-nightly --kind vm.backup --payload {"vm":"db-1"} --cron', '0 3 * * *');
-  await quorate(`schedule set sync-inventory --kind http.request --payload ${payload} --every 30s`);
+  await quorate('job schedule set db-1-nightly --kind vm.backup --payload {"vm":"db-1"} --cron', '0 3 * * *');
+  await quorate(`job schedule set sync-inventory --kind http.request --payload ${payload} --every 30s`);
   await quorate(`job enqueue http.request --queue webhooks --payload ${payload} --wait`);
   await quorate(`job enqueue http.request --queue reports --payload ${payload} --delay 2h`);
 };

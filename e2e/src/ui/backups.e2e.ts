@@ -119,8 +119,8 @@ test.describe('the Cluster backups page', () => {
     await form.getByLabel('Last', { exact: true }).fill('9');
     await expect(form).toContainText('No backups will be deleted.', uiWait);
     expectSuccess(
-      'a concurrent quorate backup policy set',
-      await replica.quorate(['backup', 'policy', 'set', '--keep-daily', '2']),
+      'a concurrent quorate cluster backup policy set',
+      await replica.quorate(['cluster', 'backup', 'policy', 'set', '--keep-daily', '2']),
     );
     await expect(form.getByRole('alert')).toContainText('modified the policy while you were editing', uiWait);
     await form.getByRole('button', { name: 'Keep my changes' }).click();

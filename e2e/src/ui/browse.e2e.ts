@@ -74,8 +74,8 @@ test.describe('browsing cluster backups in the dashboard', () => {
     const currentSecond = () => Math.floor(Date.now() / 1_000);
     await expect.poll(currentSecond).toBeGreaterThan(currentSecond());
     expectSuccess(
-      'quorate backup create',
-      await replica.quorate(['backup', 'create', '--replica', replica.name, '--wait']),
+      'quorate cluster backup create',
+      await replica.quorate(['cluster', 'backup', 'create', '--replica', replica.name, '--wait']),
     );
     return (
       readdirSync(getBackupDir(replica))

@@ -40,9 +40,9 @@ test.describe('host operations', () => {
   });
 
   test('show the log of a failure, and resume', async ({ page, replica }) => {
-    const rejected = await replica.quorate(['host', 'install-updates', 'quorate-1', '--yes']);
+    const rejected = await replica.quorate(['host', 'update', 'quorate-1', '--yes']);
     expect(rejected.stderr).toContain('DOWNTIME_NOT_ALLOWED');
-    const failed = await replica.quorate(['host', 'install-updates', 'quorate-1', '--allow-downtime']);
+    const failed = await replica.quorate(['host', 'update', 'quorate-1', '--allow-downtime']);
     expect(failed).toMatchObject({ code: 69, stdout: expect.stringContaining('No space left on device') });
     await page.goto(`${replica.url}/hosts?name=quorate-1&tab=system`);
     const panel = page.getByRole('region', { name: 'Update of quorate-1' });

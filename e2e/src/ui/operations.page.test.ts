@@ -17,7 +17,7 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
   test('drains and uncordons a replica', async ({ page }) => {
     await resetAndGoTo(page, '/replicas');
     await selectAction(page, 'quorate-1', 'Drain…');
-    await expect(page.getByText('Run "quorate node drain quorate-1" first.')).toBeVisible();
+    await expect(page.getByText('Run "quorate host maintenance --vms-only quorate-1" first.')).toBeVisible();
     await page.getByLabel('Reason').fill('new disk');
     await press(page, 'Drain quorate-1');
     await expect(page.getByText('Maintenance', { exact: true })).toBeVisible();

@@ -73,7 +73,7 @@ test.describe('behind a reverse proxy with a path prefix', { tag: '@extended' },
   });
 
   test('the CLI accepts an endpoint with the path prefix', async ({ replica }) => {
-    const args = [process.execPath, executable('quorate'), '--endpoint', proxyOrigin + PATH_PREFIX, 'whoami'];
+    const args = [process.execPath, executable('quorate'), '--endpoint', proxyOrigin + PATH_PREFIX, 'account', 'show'];
     expect(await runCommand(args, { env: childEnv({ QUORATE_TOKEN: replica.apiToken }) })).toMatchObject({ code: 0 });
   });
 });

@@ -78,7 +78,7 @@ test.describe('restoring individual records', () => {
     await cluster.bootstrap();
     await putSchedule(cluster, 'nightly', '1h');
     await putSchedule(cluster, 'gone', '2h');
-    expectSuccess('quorate backup create', await replica.quorate(['backup', 'create', '--wait']));
+    expectSuccess('quorate cluster backup create', await replica.quorate(['cluster', 'backup', 'create', '--wait']));
     backupName = readdirSync(dir).find((file) => file.endsWith('.db')) ?? '';
     await putSchedule(cluster, 'nightly', '3h');
     await call(cluster, 'DELETE', '/v1/schedules/gone', 200);
@@ -139,15 +139,15 @@ test.describe('restoring individual records', () => {
       'access/admins',
       '--dry-run',
     );
-    expectSuccess('quorate backup restore-records (dry run)', plan);
+    expectSuccess('quorate cluster backup restore-records (dry run)', plan);
     expect(plan.stdout).toMatch(/\+ schedules\/gone\n~ schedules\/nightly {2}timing\.everyMs\n! access\/admins/);
     await call(cluster, 'GET', '/v1/schedules/gone', 404);
     const restoreResult = await runBackupCommand('restore-records', backupName, '--prefix', 'schedules/gone', '--yes');
-    expectSuccess('quorate backup restore-records', restoreResult);
+    expectSuccess('quorate cluster backup restore-records', restoreResult);
     await call(cluster, 'GET', '/v1/schedules/gone', 200);
     const id = /undo-records ([0-9a-f]{32})/.exec(restoreResult.stdout)?.[1] ?? '';
     expect((await runBackupCommand('undo-records')).stdout).toContain(id);
-    expectSuccess('quorate backup undo-records', await runBackupCommand('undo-records', id));
+    expectSuccess('quorate cluster backup restore-records --undo', await runBackupCommand('undo-records', id));
     await call(cluster, 'GET', '/v1/schedules/gone', 404);
   });
 

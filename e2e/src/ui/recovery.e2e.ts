@@ -42,7 +42,7 @@ test.describe('quorum recovery in the dashboard', () => {
     await page.goto(`${survivor(cluster).publicUrl}/recovery#token=${cluster.adminToken()}`);
     await expect(page.getByRole('heading', { name: 'The cluster has quorum' })).toBeVisible();
     await saveScreenshot(page, 'recovery-calm-light');
-    const earlyAttempt = await survivor(cluster).quorate(['recover', 'apply', '--confirm', 'quorate-0-g2']);
+    const earlyAttempt = await survivor(cluster).quorate(['cluster', 'recover', 'apply', '--confirm', 'quorate-0-g2']);
     expect([earlyAttempt.code === 0, earlyAttempt.stderr]).toEqual([
       false,
       expect.stringContaining('RECOVERY_REFUSED'),

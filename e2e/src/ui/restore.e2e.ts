@@ -90,8 +90,8 @@ test.describe('restoring the cluster in the dashboard', () => {
     for (const name of SCHEDULES)
       await first.mutate('schedules.put', { name, timing: { cron: '@yearly' }, job: { kind: 'report' } });
     expectSuccess(
-      'quorate backup create',
-      await first.quorate(['backup', 'create', '--replica', first.name, '--wait']),
+      'quorate cluster backup create',
+      await first.quorate(['cluster', 'backup', 'create', '--replica', first.name, '--wait']),
     );
     for (const name of SCHEDULES) await first.mutate('schedules.remove', { name });
     writesAfterBackup = createWriteLog(cluster.adminToken);

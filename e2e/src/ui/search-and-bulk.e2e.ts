@@ -39,7 +39,10 @@ test.describe('search and bulk actions', () => {
     ListJobsOutputSchema.parse(await call(cluster, `GET /v1/jobs?limit=200&${query}`)).jobs;
   const press = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
   const createBackup = async (cluster: Cluster) =>
-    expectSuccess('quorate backup create', await cluster.replica(0).quorate(['backup', 'create', '--wait']));
+    expectSuccess(
+      'quorate cluster backup create',
+      await cluster.replica(0).quorate(['cluster', 'backup', 'create', '--wait']),
+    );
 
   test('searches jobs, schedules, keys, tokens and users, but does not match secrets', async ({ page, cluster }) => {
     await cluster.bootstrap();

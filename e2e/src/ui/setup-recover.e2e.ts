@@ -43,14 +43,14 @@ test('recovers a site on the setup page, after errors that change nothing', asyn
     const lost = await cluster.bootstrap();
     const kitFile = path.join(cluster.dir, 'kit.age');
     writeFileSync(`${kitFile}.passphrase`, PASSPHRASE);
-    await run(lost, `recovery-kit create --to ${kitFile} --passphrase-file ${kitFile}.passphrase`);
+    await run(lost, `cluster recovery-kit create --to ${kitFile} --passphrase-file ${kitFile}.passphrase`);
     await createVmHelpers(lost).waitForNodeState(lost.name, 'ready');
     await run(lost, 'vm create web --image tiny --memory 16M --disk 8M --network none');
-    await run(lost, 'vm backup create web --no-verify');
+    await run(lost, 'backup create web --no-verify');
     const host = cluster.replica(1);
     await nodes.add(cluster, { name: host.name, dirName: 'node' });
     await createVmHelpers(lost).waitForNodeState(host.name, 'ready');
-    await run(lost, 'backup create');
+    await run(lost, 'cluster backup create');
     await expect.poll(lost.output, WAIT).toContain('uploaded a backup to the object store');
     await Promise.all([lost.killAll(), nodes.close()]);
     await cutPower(lost.dir);
@@ -95,8 +95,8 @@ test('recovers a site on the setup page, after errors that change nothing', asyn
     await createSignInPage(page).submit({ name: ADMINISTRATOR, password: readPassword(lost) });
     await expect(page.getByRole('row', { name: /web/ })).toContainText('missing', WAIT);
     await createVmHelpers(host).waitForNodeState(lost.name, 'ready');
-    await run(host, 'restore accept --yes');
-    expect(await run(host, 'site restore --yes')).toContain('1 VM');
+    await run(host, 'cluster restore accept --yes');
+    expect(await run(host, 'cluster site restore --yes')).toContain('1 VM');
     await expect.poll(async () => (await createVmHelpers(host).vmStatus('web')).state, WAIT).toBe('running');
     expect(host.output()).not.toContain(PASSPHRASE);
   } finally {

@@ -31,7 +31,7 @@ test.describe('a standby', () => {
   }) => {
     const first = await cluster.bootstrap();
     const standby = cluster.replica(3);
-    const created = await first.quorate(['cluster', 'join-token', 'create', '--standby', '--json']);
+    const created = await first.quorate(['host', 'add', '--standby', '--json']);
     const { invitation } = JSON.parse(expectSuccess('creating a join token', created).stdout);
     expectSuccess('quorated join', await cluster.join(standby, { invitation }));
     standby.start();

@@ -1,7 +1,7 @@
 /** Rejects unknown options, which a JavaScript caller would otherwise expect to have an effect. */
 import { AppError } from '@quorate/core/errors/app-error';
 
-const RETENTION_HINT = 'Set the retention of the queue with "quorate queue set".';
+const RETENTION_HINT = 'Set the retention of the queue with "quorate job queue set".';
 
 /** The equivalents of common options of BullMQ and pg-boss. */
 const HINTS = new Map([
@@ -18,7 +18,7 @@ const HINTS = new Map([
   ['expireInSeconds', 'Use timeout, such as "60s".'],
   ['removeOnComplete', RETENTION_HINT],
   ['removeOnFail', RETENTION_HINT],
-  ['repeat', 'Create a schedule with "quorate schedule set".'],
+  ['repeat', 'Create a schedule with "quorate job schedule set".'],
   ['data', 'Use payload.'],
   ['defaultJobOptions', 'Use defaults.'],
   ['connection', 'Pass the endpoints to createQuorateClient.'],

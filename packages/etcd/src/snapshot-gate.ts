@@ -71,5 +71,5 @@ export const createSnapshotGate = ({
 const snapshotInProgressError = (): AppError =>
   new AppError('CONFLICT', {
     message: 'cannot defragment this member while it is creating an etcd snapshot',
-    hint: 'Retry after the backup appears in "quorate backup list", or cancel the backup job.',
+    hint: 'Retry after the backup appears in "quorate cluster backup list", or cancel the backup job.',
   });

@@ -91,7 +91,7 @@ async function* readVerifiedFile({ path, sizeBytes, sha256 }: UploadFile): Async
   if (totalBytes === sizeBytes && hash.digest('hex') === sha256) return;
   throw new AppError('SNAPSHOT_CORRUPT', {
     message: `${path} has changed since it was verified (SHA-256 mismatch)`,
-    hint: 'Run "quorate backup verify". If verification fails, delete this copy. Quorate then replaces it with a verified copy from another replica.',
+    hint: 'Run "quorate cluster backup verify". If verification fails, delete this copy. Quorate then replaces it with a verified copy from another replica.',
   });
 }
 

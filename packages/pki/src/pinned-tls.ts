@@ -164,7 +164,7 @@ const assertValidNow = async (chain: readonly X509Certificate[], request: PinReq
     throw new AppError('JOIN_CERTIFICATE_DATES', {
       message: `${problem}, and the clocks of this host and ${address} agree`,
       hint: invalid.ca
-        ? 'Run "quorate ca rotate start" on a replica of the cluster, then join with a new invitation.'
+        ? 'Run "quorate cluster rotate --ca" on a replica of the cluster, then join with a new invitation.'
         : `That replica renews its certificate automatically if it has the CA key. Check "quorate cluster status" on that replica, or join through another replica.`,
       data,
     });

@@ -65,7 +65,7 @@ const findUsedBlobs = async (repository: Repository, corruptSnapshotIds: readonl
       if (isReadable || corruptSnapshotIds.includes(id)) continue;
       throw new AppError('REPOSITORY_CORRUPT', {
         message: `snapshot ${id.slice(0, 8)} of the backup repository ${backend.location} is unreadable`,
-        hint: 'Run "quorate vm backup repository check" for this repository, and then prune it again.',
+        hint: 'Run "quorate backup repository check" for this repository, and then prune it again.',
       });
     }
   } finally {

@@ -1,4 +1,4 @@
-/** Opens TCP connections from this node to its guests, for the tunnels of `quorate ssh` and `quorate port-forward`. */
+/** Opens TCP connections from this node to its guests, for the tunnels of `quorate ssh` and `quorate vm port-forward`. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, isIPv4, type Socket } from 'node:net';

@@ -197,7 +197,7 @@ const requireNoSecurityGroup = (sync: ServiceSync, { spec }: Vm, { mac, network 
   if (sync.state.hasSecurityGroup(network.name, { vm: spec.name, mac }))
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this node cannot enforce the security groups of VM ${spec.name}, because it uses restricted user networking`,
-      hint: 'Run the VM on a node with overlay networks. "quorate doctor" shows what this node lacks.',
+      hint: 'Run the VM on a node with overlay networks. "quorated doctor" shows what this node lacks.',
     });
 };
 

@@ -63,7 +63,7 @@ export const waitForRestoreSource = async ({ context, restore }: StartingVm, spe
       const reason = restore.getReport(spec)?.detail ?? 'no replica has provided access to the repository';
       throw new AppError('TIMEOUT', {
         message: `VM ${spec.name} is still being restored, and its backup is unavailable: ${reason}`,
-        hint: 'Check the backup repository with "quorate vm backup repository list".',
+        hint: 'Check the backup repository with "quorate backup repository list".',
       });
     }
     await context.clock.sleep(SOURCE_POLL_MS, signal);

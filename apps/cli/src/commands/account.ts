@@ -6,6 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { signInTo } from '../context/sign-in';
+import { defineChoiceCommand } from '../usage/forms';
 import { formatRecoveryCodes } from '../view/access';
 import { count } from '../view/format';
 import { formatTable } from '../view/table';
@@ -19,6 +20,8 @@ import {
 } from './command';
 import { type CredentialOptions, readCredentials, withCredentialOptions } from './credential-options';
 import { showSecret } from './show-secret';
+import { sshKeyCommand } from './ssh-key';
+import { whoamiCommand } from './whoami';
 
 const accountPasswordCommand: CommandFactory = (run) =>
   withCredentialOptions(
@@ -62,13 +65,13 @@ const showRecoveryCodes = (...[session, credentials, create]: SignInArguments): 
     create: () => signInTo(session, credentials, create),
     view: ({ recoveryCodes }) => formatRecoveryCodes(recoveryCodes),
     recover: () =>
-      `Your authenticator app works, but you have no usable recovery codes. Run "quorate account 2fa recovery-codes --user ${credentials.userName}".`,
+      `Your authenticator app works, but you have no usable recovery codes. Run "quorate account 2fa --recovery-codes --user ${credentials.userName}".`,
   });
 
 const recoveryCodesCommand: CommandFactory = (run) =>
   withCredentialOptions(
     defineCommand(
-      'recovery-codes',
+      '--recovery-codes',
       'Generate new 2FA recovery codes and invalidate the previous codes. The new codes are shown only once.',
     ),
   )
@@ -76,7 +79,7 @@ const recoveryCodesCommand: CommandFactory = (run) =>
       'after',
       `
 Examples:
-  quorate account 2fa recovery-codes --user ada`,
+  quorate account 2fa --recovery-codes --user ada`,
     )
     .action(
       run(async (session, options: CredentialOptions) => {
@@ -90,13 +93,13 @@ Examples:
     );
 
 const disableTwoFactorCommand: CommandFactory = (run) =>
-  withCredentialOptions(defineCommand('disable', 'Disable two-factor authentication (2FA) for your account.'))
+  withCredentialOptions(defineCommand('--disable', 'Disable two-factor authentication (2FA) for your account.'))
     .option('--yes', 'skip the confirmation prompt')
     .addHelpText(
       'after',
       `
 Examples:
-  quorate account 2fa disable --user ada`,
+  quorate account 2fa --disable --user ada`,
     )
     .action(
       run(async (session, options: CredentialOptions & { readonly yes?: boolean }) => {
@@ -122,7 +125,7 @@ Examples:
 const enableTwoFactorCommand: CommandFactory = (run) =>
   withCredentialOptions(
     defineCommand(
-      'enable',
+      '--enable',
       'Enable two-factor authentication (2FA) for your account with an authenticator app (TOTP).',
     ),
   )
@@ -132,7 +135,7 @@ const enableTwoFactorCommand: CommandFactory = (run) =>
 Requires an interactive terminal. Add the displayed secret to your authenticator app, then enter the code that the app shows.
 
 Examples:
-  quorate account 2fa enable --user ada`,
+  quorate account 2fa --enable --user ada`,
     )
     .action(
       run(async (session, options: CredentialOptions) => {
@@ -284,19 +287,18 @@ const passkeyCommand = defineCommandGroup(
 );
 
 /**
- * `quorate account`. API tokens are not allowed to perform these operations, so each subcommand signs in with the
- * user's password for as long as the command runs.
+ * API tokens are not allowed to change how a user signs in, so those subcommands sign in with the user's password for as
+ * long as they run.
  */
-export const accountCommand: CommandFactory = (run) => {
-  const twoFactorCommand = defineCommand('2fa', 'Manage two-factor authentication (2FA) for your account.');
-  for (const createSubcommand of [enableTwoFactorCommand, disableTwoFactorCommand, recoveryCodesCommand])
-    twoFactorCommand.addCommand(createSubcommand(run));
-  return defineCommand(
-    'account',
-    'Manage your own password, two-factor authentication (2FA), passkeys and single sign-on (SSO) link.',
-  )
-    .addCommand(accountPasswordCommand(run))
-    .addCommand(twoFactorCommand)
-    .addCommand(passkeyCommand(run))
-    .addCommand(accountUnlinkCommand(run));
-};
+export const accountCommand = defineCommandGroup('account', 'Manage your own password, second factors and SSH keys.', [
+  whoamiCommand,
+  accountPasswordCommand,
+  defineChoiceCommand('2fa', 'Manage two-factor authentication (2FA) for your account.', [
+    enableTwoFactorCommand,
+    disableTwoFactorCommand,
+    recoveryCodesCommand,
+  ]),
+  passkeyCommand,
+  accountUnlinkCommand,
+  sshKeyCommand,
+]);

@@ -18,6 +18,7 @@ import { formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatTable } from '../view/table';
 import {
   type CommandFactory,
@@ -28,7 +29,7 @@ import {
   readSecretLines,
   validateInput,
 } from './command';
-import { defineShowManifestCommand } from './manifest-export';
+import { withManifestByName } from './manifest-export';
 import { formatFilteredList, withSearchOption } from './paging';
 import { showSecret } from './show-secret';
 
@@ -110,8 +111,8 @@ const muteCommand: CommandFactory = (run) =>
     );
 
 const unmuteCommand: CommandFactory = (run) =>
-  defineCommand('unmute', 'Resume alert notifications for a muted health check.', [
-    'quorate alert unmute DISK_UNHEALTHY quorate-2',
+  defineCommand('--end', 'Resume alert notifications for a muted health check.', [
+    'quorate alert mute --end DISK_UNHEALTHY quorate-2',
   ])
     .argument(...CHECK_ARGUMENT)
     .argument(...SUBJECT_ARGUMENT)
@@ -275,12 +276,10 @@ const channelDeleteCommand: CommandFactory = (run) =>
 export const alertCommand = defineCommandGroup('alert', 'Mute alerts, and manage alert channels.', [
   listCommand,
   defineCommandGroup('channel', 'Manage alert channels (webhook, Slack, ntfy and email).', [
-    channelListCommand,
-    defineShowManifestCommand('AlertChannel', 'an alert channel', 'ops'),
+    withManifestByName('AlertChannel', channelListCommand),
     channelSetCommand,
     channelTestCommand,
     channelDeleteCommand,
   ]),
-  muteCommand,
-  unmuteCommand,
+  withForms(muteCommand, [unmuteCommand]),
 ]);

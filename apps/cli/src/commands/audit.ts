@@ -1,4 +1,4 @@
-// Implements `quorate audit`, which lists and exports the audit log and verifies its hash chains.
+// Implements `quorate cluster audit`, which lists and exports the audit log and verifies its hash chains.
 
 import { createReadStream, createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
@@ -19,8 +19,8 @@ import { type ListOptions, printPages, withPaging } from './paging';
 
 const auditExportCommand: CommandFactory = (run) =>
   defineCommand('export', 'Export the audit log as JSON Lines, class by class, and verify its hash chains.', [
-    'quorate audit export --to audit.ndjson',
-    'quorate audit export --to - | gzip > audit.ndjson.gz',
+    'quorate cluster audit export --to audit.ndjson',
+    'quorate cluster audit export --to - | gzip > audit.ndjson.gz',
   ])
     .requiredOption('--to <file>', 'output file (mode 0600), or "-" for standard output')
     .option(...OVERWRITE_OPTION)
@@ -92,8 +92,8 @@ const auditListCommand: CommandFactory = (run) =>
       'after',
       `
 Examples:
-  quorate audit list --actor ada --since 2026-01-02T00:00:00Z
-  quorate audit list --action cluster.removeMember --json | jq '.entries[].target'`,
+  quorate cluster audit list --actor ada --since 2026-01-02T00:00:00Z
+  quorate cluster audit list --action cluster.removeMember --json | jq '.entries[].target'`,
     )
     .action(
       run(async (session, { limit, cursor, all, watch, ...filter }: AuditOptions) => {
@@ -141,8 +141,8 @@ Also compare the hashes with an earlier export. An attacker who can rewrite the 
 but that chain cannot contain the last hash of your export.
 
 Examples:
-  quorate audit verify
-  quorate audit verify --file audit.ndjson`,
+  quorate cluster audit verify
+  quorate cluster audit verify --file audit.ndjson`,
     )
     .action(
       run(async (session, { file }: { readonly file?: string }) => {

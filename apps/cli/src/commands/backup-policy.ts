@@ -1,4 +1,4 @@
-// Implements `quorate backup policy`, which shows, changes and resets the cluster-wide backup policy. The policy
+// Implements `quorate cluster backup policy`, which shows, changes and resets the cluster-wide backup policy. The policy
 // consists of rules (such as interval and retention) and destinations, which the API calls `place`.
 
 import {
@@ -15,11 +15,13 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatBackupPolicy, formatPolicyPreview } from '../view/backup-policy';
 import {
   type CommandFactory,
   confirm,
   defineCommand,
+  defineCommandGroup,
   parseWholeNumber,
   printResult,
   promptForSecret,
@@ -63,9 +65,9 @@ const requireRecoveryKit = async (client: QuorateClient): Promise<void> => {
 
 const backupPolicyResetCommand: CommandFactory = (run) =>
   defineCommand(
-    'reset',
+    '--reset',
     "Remove the cluster-wide backup policy and use each replica's configuration file again. Prompts before deleting backups. Requires the admin role.",
-    ['quorate backup policy reset'],
+    ['quorate cluster backup policy set --reset'],
   )
     .option('--yes', 'skip the confirmation prompt')
     .action(
@@ -141,10 +143,10 @@ const backupPolicySetCommand: CommandFactory = (run) => {
       'after',
       `
 Examples:
-  quorate backup policy set --enabled yes --interval 6h --retention 7 --keep-daily 14
-  quorate backup policy set --retention 3 --dry-run
-  quorate backup policy set --dir /mnt/backups
-  quorate backup policy set --s3-endpoint https://s3.example.com --s3-bucket acme --s3-access-key-id AKIA… --s3-secret-stdin < secret`,
+  quorate cluster backup policy set --enabled yes --interval 6h --retention 7 --keep-daily 14
+  quorate cluster backup policy set --retention 3 --dry-run
+  quorate cluster backup policy set --dir /mnt/backups
+  quorate cluster backup policy set --s3-endpoint https://s3.example.com --s3-bucket acme --s3-access-key-id AKIA… --s3-secret-stdin < secret`,
     )
     .action(
       run(async (session, options: SetOptions) => {
@@ -254,17 +256,14 @@ const parseOptionValue = (option: string, text: string, sampleValue: unknown): s
 
 const backupPolicyShowCommand = defineShowCommand({
   description: 'Show the backup policy, who set it, and which replicas have applied it.',
-  examples: ['quorate backup policy show', 'quorate backup policy show --json | jq .policy.rules'],
+  examples: ['quorate cluster backup policy show', 'quorate cluster backup policy show --json | jq .policy.rules'],
   output: BackupPolicyOutputSchema,
   call: (api, _input, callOptions) => api.backups.policy.get.query(undefined, callOptions),
   format: ({ policy }, { terminal }) => formatBackupPolicy(policy, terminal.now()),
 });
 
-export const backupPolicyCommand: CommandFactory = (run) =>
-  defineCommand(
-    'policy',
-    "Manage the cluster-wide backup policy, which is used instead of the backup settings in each replica's configuration file.",
-  )
-    .addCommand(backupPolicyShowCommand(run))
-    .addCommand(backupPolicySetCommand(run))
-    .addCommand(backupPolicyResetCommand(run));
+export const backupPolicyCommand = defineCommandGroup(
+  'policy',
+  "Manage the cluster-wide backup policy, which is used instead of the backup settings in each replica's configuration file.",
+  [backupPolicyShowCommand, withForms(backupPolicySetCommand, [backupPolicyResetCommand])],
+);

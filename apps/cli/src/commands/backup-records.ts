@@ -1,4 +1,4 @@
-// Implements the `quorate backup` subcommands that work on individual records (etcd keys) in a cluster backup:
+// Implements the `quorate cluster backup` subcommands that work on individual records (etcd keys) in a cluster backup:
 // `browse`, `diff`, `restore-records` and `undo-records`.
 
 import {
@@ -40,7 +40,7 @@ type BrowseOptions = ListOptions & {
 };
 type BrowseContext = { readonly session: Session; readonly client: QuorateClient; readonly name: string };
 
-/** `quorate backup browse`: shows the record kinds in a backup, a filtered list of records, or one record. */
+/** `quorate cluster backup browse`: shows the record kinds in a backup, a filtered list of records, or one record. */
 export const backupBrowseCommand: CommandFactory = (run) =>
   withPaging(
     defineCommand(
@@ -48,7 +48,7 @@ export const backupBrowseCommand: CommandFactory = (run) =>
       'Browse the records in a cluster backup stored on the connected replica. Requires the operator role.',
     ),
   )
-    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .argument('<backup>', 'backup name, as shown by "quorate cluster backup list"')
     .option('--prefix <path>', 'list records whose path starts with this prefix, such as access/users/')
     .option('--text <text>', 'list records whose path contains this text')
     .option('--record <path>', 'show the record at this path, with secrets redacted')
@@ -60,9 +60,9 @@ export const backupBrowseCommand: CommandFactory = (run) =>
       'after',
       `
 Examples:
-  quorate backup browse quorate-20260606T031500Z.db
-  quorate backup browse quorate-20260606T031500Z.db --prefix schedules/
-  quorate backup browse quorate-20260606T031500Z.db --record schedules/nightly --json | jq .record.value`,
+  quorate cluster backup browse quorate-20260606T031500Z.db
+  quorate cluster backup browse quorate-20260606T031500Z.db --prefix schedules/
+  quorate cluster backup browse quorate-20260606T031500Z.db --record schedules/nightly --json | jq .record.value`,
     )
     .action(
       run(async (session, { prefix, text, record, secrets, ...paging }: BrowseOptions, [name = '']) => {
@@ -116,7 +116,7 @@ type DiffOptions = ListOptions & {
   readonly record?: string;
 };
 
-/** `quorate backup diff`: compares a backup with the live data or with another backup. */
+/** `quorate cluster backup diff`: compares a backup with the live data or with another backup. */
 export const backupDiffCommand: CommandFactory = (run) =>
   withPaging(
     defineCommand(
@@ -124,7 +124,7 @@ export const backupDiffCommand: CommandFactory = (run) =>
       'Show the records that differ between a cluster backup and the live data or another backup. Requires the operator role.',
     ),
   )
-    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .argument('<backup>', 'backup name, as shown by "quorate cluster backup list"')
     .argument('[other]', 'backup to compare with, or "live" for the current data', 'live')
     .option('--prefix <path>', 'compare only records whose path starts with this prefix, such as access/')
     .addOption(new Option('--change <change>', 'show only this type of change').choices([...RECORD_CHANGES]))
@@ -134,9 +134,9 @@ export const backupDiffCommand: CommandFactory = (run) =>
       'after',
       `
 Examples:
-  quorate backup diff quorate-20260606T031500Z.db
-  quorate backup diff quorate-20260606T031500Z.db --prefix access/ --change removed --all
-  quorate backup diff quorate-20260606T031500Z.db quorate-20260607T031500Z.db --record schedules/nightly`,
+  quorate cluster backup diff quorate-20260606T031500Z.db
+  quorate cluster backup diff quorate-20260606T031500Z.db --prefix access/ --change removed --all
+  quorate cluster backup diff quorate-20260606T031500Z.db quorate-20260607T031500Z.db --record schedules/nightly`,
     )
     .action(
       run(
@@ -175,13 +175,13 @@ type RestoreOptions = {
   readonly yes?: boolean;
 };
 
-/** `quorate backup restore-records`: copies selected records from a backup into the live data. */
+/** `quorate cluster backup restore-records`: copies selected records from a backup into the live data. */
 export const backupRestoreRecordsCommand: CommandFactory = (run) =>
   new Command('restore-records')
     .description(
       'Restore individual records from a cluster backup, after previewing the changes. Requires the admin role, or the operator role with --dry-run.',
     )
-    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .argument('<backup>', 'backup name, as shown by "quorate cluster backup list"')
     .option('--path <path...>', 'paths of the records to restore, such as schedules/nightly')
     .option(
       '--prefix <path...>',
@@ -195,9 +195,9 @@ export const backupRestoreRecordsCommand: CommandFactory = (run) =>
 Only users, schedules and queue limits can be restored individually. Records that are not in the backup are left unchanged.
 
 Examples:
-  quorate backup restore-records quorate-20260606T031500Z.db --path schedules/nightly --dry-run
-  quorate backup restore-records quorate-20260606T031500Z.db --prefix schedules/ --yes
-  quorate backup undo-records`,
+  quorate cluster backup restore-records quorate-20260606T031500Z.db --path schedules/nightly --dry-run
+  quorate cluster backup restore-records quorate-20260606T031500Z.db --prefix schedules/ --yes
+  quorate cluster backup restore-records --undo`,
     )
     .action(
       run(async (session, { path, prefix, dryRun, yes }: RestoreOptions, [name = '']) => {
@@ -241,12 +241,15 @@ const restoreSelection = async (
 
 const countWrites = ({ counts }: RecordRestorePlan): number => counts.create + counts.change;
 
-/** `quorate backup undo-records`: reverts a record restore, or lists the recent ones. */
+/** `quorate cluster backup restore-records --undo`: reverts a record restore, or lists the recent ones. */
 export const backupUndoRecordsCommand: CommandFactory = (run) =>
   defineCommand(
-    'undo-records',
+    '--undo',
     'Undo a "restore-records" operation from the last 24 hours. Requires the admin role. Without an ID, lists recent operations, which requires the operator role.',
-    ['quorate backup undo-records', 'quorate backup undo-records 3f2a9c0d7be146b58a1c0e5d94f7b263'],
+    [
+      'quorate cluster backup restore-records --undo',
+      'quorate cluster backup restore-records --undo 3f2a9c0d7be146b58a1c0e5d94f7b263',
+    ],
   )
     .argument('[id]', 'ID of the record restore to undo')
     .option('--skip-changed', 'skip records that were modified after the restore (default: fail if any were modified)')

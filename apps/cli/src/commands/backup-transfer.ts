@@ -1,4 +1,4 @@
-// The `quorate backup` commands that transfer snapshot files.
+// The `quorate cluster backup` commands that transfer snapshot files.
 
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
@@ -22,13 +22,13 @@ import { waitForJobs } from './job-wait';
 import { OVERWRITE_OPTION, requireWritableOutput, toTemporaryPath } from './output-file';
 import { createProgressReporter } from './transfer-progress';
 
-/** `quorate backup download` saves a cluster backup to a local file. */
+/** `quorate cluster backup download` saves a cluster backup to a local file. */
 export const backupDownloadCommand: CommandFactory = (run) =>
   defineCommand('download', 'Download a cluster backup and verify its SHA-256 checksum. Requires the admin role.', [
-    'quorate backup download quorate-20260606T031500Z.db',
-    'quorate backup download quorate-20260606T031500Z.db --to /mnt/safe/last.db',
+    'quorate cluster backup download quorate-20260606T031500Z.db',
+    'quorate cluster backup download quorate-20260606T031500Z.db --to /mnt/safe/last.db',
   ])
-    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .argument('<backup>', 'backup name, as shown by "quorate cluster backup list"')
     .option('--to <file>', 'output file, created with mode 0600 (default: the backup name in the current directory)')
     .option(...OVERWRITE_OPTION)
     .action(
@@ -81,7 +81,7 @@ const saveDownload = async (
     if (hash.digest('hex') !== snapshot.sha256)
       throw new AppError('SNAPSHOT_CORRUPT', {
         message: 'the downloaded file does not match the SHA-256 checksum of the backup',
-        hint: 'Run "quorate backup verify" to check the copies, then use --endpoint to download from another replica.',
+        hint: 'Run "quorate cluster backup verify" to check the copies, then use --endpoint to download from another replica.',
       });
     await rename(tempFile, file);
     return sizeBytes;
@@ -94,17 +94,17 @@ const saveDownload = async (
 
 type FetchOptions = { readonly replica?: string; readonly wait?: boolean };
 
-/** `quorate backup fetch` copies a cluster backup to a replica. */
+/** `quorate cluster backup import --from-object-store` copies a cluster backup to a replica. */
 export const backupFetchCommand: CommandFactory = (run) =>
   defineCommand(
-    'fetch',
+    '--from-object-store',
     'Download a cluster backup from the object store (S3) to a replica, where it is verified and kept for one day. Requires the operator role.',
     [
-      'quorate backup fetch quorate-20260606T031500Z.db --wait',
-      'quorate backup fetch quorate-20260606T031500Z.db --replica n2',
+      'quorate cluster backup import --from-object-store quorate-20260606T031500Z.db --wait',
+      'quorate cluster backup import --from-object-store quorate-20260606T031500Z.db --replica n2',
     ],
   )
-    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .argument('<backup>', 'backup name, as shown by "quorate cluster backup list"')
     .option('--replica <name>', 'destination replica (default: the first replica with workers.backup.s3 configured)')
     .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')
     .action(
@@ -122,14 +122,14 @@ export const backupFetchCommand: CommandFactory = (run) =>
       }),
     );
 
-/** `quorate backup import` uploads a local snapshot file to the cluster. */
+/** `quorate cluster backup import` uploads a local snapshot file to the cluster. */
 export const backupImportCommand: CommandFactory = (run) =>
   defineCommand(
     'import',
     'Upload a cluster backup or an "etcdctl snapshot save" file to the connected replica, which verifies it. Requires the admin role.',
     [
-      'quorate backup import quorate-20260606T031500Z.db',
-      'quorate backup import etcd.snapshot --name quorate-20260606T031500Z.db',
+      'quorate cluster backup import quorate-20260606T031500Z.db',
+      'quorate cluster backup import etcd.snapshot --name quorate-20260606T031500Z.db',
     ],
   )
     .argument('<file>', 'backup or etcd snapshot file to upload')
@@ -163,7 +163,7 @@ export const backupImportCommand: CommandFactory = (run) =>
               !mayHaveApplied({ kind: 'mutation', path: 'backups.import', input: null, key: null }, toAppError(cause))
             )
               throw cause;
-            const hint = `Run "quorate backup show ${backupName}". If the backup does not exist, import the file again.`;
+            const hint = `Run "quorate cluster backup show ${backupName}". If the backup does not exist, import the file again.`;
             throw new AppError('OUTCOME_UNKNOWN', {
               message: `the result of the import of ${backupName} is unknown`,
               hint,

@@ -6,6 +6,7 @@ import {
   SnapshotOutputSchema,
 } from '@quorate/core/api/backups';
 import { LastSeenInputSchema, LastSeenOutputSchema } from '@quorate/core/api/browse';
+import { withForms } from '../usage/forms';
 import { formatBackupDeletion, formatBackupStatus, formatSnapshot, formatSnapshots } from '../view/backups';
 import { formatLastSeen } from '../view/browse';
 import { backupPolicyCommand } from './backup-policy';
@@ -32,11 +33,11 @@ import { watchByPolling } from './watch';
 
 const backupFindCommand: CommandFactory = (run) =>
   defineCommand(
-    'find',
+    '--find',
     'Find the latest cluster backup that contains a record. Searching each backup takes a few seconds. Requires the operator role.',
     [
-      'quorate backup find quorate-20260606T031500Z.db schedules/nightly',
-      'quorate backup find quorate-20260606T031500Z.db schedules/nightly --limit 20 --json | jq -r .found.name',
+      'quorate cluster backup browse --find quorate-20260606T031500Z.db schedules/nightly',
+      'quorate cluster backup browse --find quorate-20260606T031500Z.db schedules/nightly --limit 20 --json | jq -r .found.name',
     ],
   )
     .argument('<backup>', 'backup to search first; the search continues with older backups')
@@ -63,7 +64,7 @@ const backupCreateCommand: CommandFactory = (run) =>
   defineCommand(
     'create',
     'Create a cluster backup in a background job. The backup is verified automatically. Requires the operator role.',
-    ['quorate backup create --wait', 'quorate backup create --replica n2 --json | jq -r .jobId'],
+    ['quorate cluster backup create --wait', 'quorate cluster backup create --replica n2 --json | jq -r .jobId'],
   )
     .option('--replica <name>', 'replica that creates the backup (default: a follower with a backup directory)')
     .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')
@@ -89,11 +90,11 @@ const backupDeleteCommand: CommandFactory = (run) =>
     'delete',
     'Delete a cluster backup from all replicas or from one replica. It can be undeleted during the recovery period. Requires the admin role.',
     [
-      'quorate backup delete quorate-20260606T031500Z.db',
-      'quorate backup delete quorate-20260606T031500Z.db --replica n2 --yes',
+      'quorate cluster backup delete quorate-20260606T031500Z.db',
+      'quorate cluster backup delete quorate-20260606T031500Z.db --replica n2 --yes',
     ],
   )
-    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .argument('<backup>', 'backup name, as shown by "quorate cluster backup list"')
     .option(
       '--replica <name>',
       'delete only the copy on this replica (if copying between replicas is enabled, the replica may fetch the backup again)',
@@ -127,8 +128,8 @@ const backupDeleteCommand: CommandFactory = (run) =>
 const backupListCommand = definePagedListCommand({
   description: 'List cluster backups, newest first, with their size, verification state and copies.',
   examples: [
-    'quorate backup list',
-    `quorate backup list --all --json | jq -r '.snapshots[] | select(.state == "failed").name'`,
+    'quorate cluster backup list',
+    `quorate cluster backup list --all --json | jq -r '.snapshots[] | select(.state == "failed").name'`,
   ],
   searchedFields: 'name, time, state, origin or replica',
   output: ListSnapshotsOutputSchema,
@@ -139,10 +140,10 @@ const backupListCommand = definePagedListCommand({
 const backupShowCommand = defineShowCommand({
   description: 'Show the details of a cluster backup, including its contents, copies and verification results.',
   examples: [
-    'quorate backup show quorate-20260606T031500Z.db',
-    `quorate backup show quorate-20260606T031500Z.db --json | jq -r '.snapshot.copies[].replica'`,
+    'quorate cluster backup show quorate-20260606T031500Z.db',
+    `quorate cluster backup show quorate-20260606T031500Z.db --json | jq -r '.snapshot.copies[].replica'`,
   ],
-  argument: ['<backup>', 'backup name, as shown by "quorate backup list"'],
+  argument: ['<backup>', 'backup name, as shown by "quorate cluster backup list"'],
   output: SnapshotOutputSchema,
   call: (api, { name }, callOptions) => api.backups.get.query({ name }, callOptions),
   format: ({ snapshot }, { terminal }) => formatSnapshot(snapshot, terminal.now()),
@@ -152,7 +153,7 @@ const backupStatusCommand: CommandFactory = (run) =>
   defineCommand(
     'status',
     'Show the age of the latest verified cluster backup, the measured restore time, and the backup status of each replica.',
-    ['quorate backup status', 'quorate backup status --json | jq .status.newestVerifiedAgeMs'],
+    ['quorate cluster backup status', 'quorate cluster backup status --json | jq .status.newestVerifiedAgeMs'],
   )
     .option('--watch', 'keep refreshing the output until interrupted')
     .action(
@@ -177,11 +178,11 @@ const backupVerifyCommand: CommandFactory = (run) =>
     'verify',
     'Verify a cluster backup by restoring it into a temporary etcd instance and comparing the result with the backup manifest. Requires the operator role.',
     [
-      'quorate backup verify quorate-20260606T031500Z.db --wait',
-      'quorate backup verify quorate-20260606T031500Z.db --replica n2',
+      'quorate cluster backup verify quorate-20260606T031500Z.db --wait',
+      'quorate cluster backup verify quorate-20260606T031500Z.db --replica n2',
     ],
   )
-    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .argument('<backup>', 'backup name, as shown by "quorate cluster backup list"')
     .option('--replica <name>', 'verify the copy on this replica (default: a copy that has not been verified)')
     .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')
     .action(
@@ -200,24 +201,19 @@ const backupVerifyCommand: CommandFactory = (run) =>
     );
 export const backupCommand = defineCommandGroup(
   'backup',
-  'Manage cluster backups (verified etcd snapshots). For VM backups, see "quorate vm backup".',
+  'Manage cluster backups (verified etcd snapshots). For VM backups, see "quorate backup".',
   [
-    backupListCommand,
+    withForms(backupListCommand, [deletedBackupsCommand]),
     backupShowCommand,
     backupStatusCommand,
     backupPolicyCommand,
     backupCreateCommand,
     backupVerifyCommand,
-    backupBrowseCommand,
+    withForms(backupBrowseCommand, [backupFindCommand]),
     backupDiffCommand,
-    backupFindCommand,
-    backupRestoreRecordsCommand,
-    backupUndoRecordsCommand,
+    withForms(backupRestoreRecordsCommand, [backupUndoRecordsCommand]),
     backupDownloadCommand,
-    backupFetchCommand,
-    backupImportCommand,
-    backupDeleteCommand,
-    deletedBackupsCommand,
-    undeleteBackupCommand,
+    withForms(backupImportCommand, [backupFetchCommand]),
+    withForms(backupDeleteCommand, [undeleteBackupCommand]),
   ],
 );

@@ -1,15 +1,15 @@
-// Implements `quorate ca`, which prints the cluster CA certificates and starts a CA rotation.
+// Implements the commands that print the cluster CA certificates and start a CA rotation.
 
 import { CaRotationResultSchema, TrustedCasSchema } from '@quorate/core/api/ca-rotation';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { Command } from 'commander';
 import type { Session } from '../session';
-import { type CommandFactory, confirm, defineCommand, printResult } from './command';
+import { type CommandFactory, confirm, printResult } from './command';
 import { followOperation, requestTask } from './follow-operation';
 
-const caBundleCommand: CommandFactory = (run) =>
-  new Command('bundle')
+export const caBundleCommand: CommandFactory = (run) =>
+  new Command('--ca')
     .description(
       'Print the cluster CA certificate in PEM format. During a CA rotation, prints both the old and the new certificate.',
     )
@@ -20,8 +20,8 @@ Use the output with --ca-file, in browsers or in Prometheus. If the current cont
 the context is updated to trust all printed certificates.
 
 Examples:
-  quorate ca bundle > cluster-cas.crt
-  quorate ca bundle --json | jq -r '.certificates[].fingerprint'`,
+  quorate cluster certificate show --ca > cluster-cas.crt
+  quorate cluster certificate show --ca --json | jq -r '.certificates[].fingerprint'`,
     )
     .action(
       run(async (session) => {
@@ -34,8 +34,8 @@ Examples:
       }),
     );
 
-const caRotateStartCommand: CommandFactory = (run) =>
-  new Command('start')
+export const caRotateStartCommand: CommandFactory = (run) =>
+  new Command('--ca')
     .description(
       'Rotate the cluster CA. Creates a new CA, distributes it to all replicas, reissues all certificates, and removes the old CA.',
     )
@@ -49,9 +49,9 @@ const caRotateStartCommand: CommandFactory = (run) =>
       'after',
       `
 Examples:
-  quorate ca rotate start
-  quorate ca rotate start --pause        # then give clients "quorate ca bundle" and run "quorate task resume ca.rotate"
-  quorate ca rotate start --yes --no-wait --json
+  quorate cluster rotate --ca
+  quorate cluster rotate --ca --pause        # then give clients "quorate cluster certificate show --ca" and run "quorate task resume ca.rotate"
+  quorate cluster rotate --ca --yes --no-wait --json
 
 Each replica restarts twice. Replicas restart one at a time, and only while all others are healthy, so a cluster of three
 or more replicas stays available. Afterward, update clients that pin the old CA fingerprint, replace unused invitations,
@@ -85,7 +85,9 @@ const startRotation = async (session: Session, options: StartOptions): Promise<v
     explainMismatch(error, to),
   );
   if (state === 'paused' && !session.isJson)
-    session.terminal.out('Before you resume it, give clients both CA certificates ("quorate ca bundle").\n');
+    session.terminal.out(
+      'Before you resume it, give clients both CA certificates ("quorate cluster certificate show --ca").\n',
+    );
 };
 
 const describeAvailability = (memberCount: number): string =>
@@ -103,12 +105,3 @@ const explainMismatch = (error: unknown, fingerprint: string): never => {
     cause: error,
   });
 };
-
-export const caCommand: CommandFactory = (run) =>
-  defineCommand('ca', 'Export or rotate the cluster certificate authority (CA).')
-    .addCommand(caBundleCommand(run))
-    .addCommand(
-      defineCommand('rotate', 'Rotate the cluster CA while the cluster is running.').addCommand(
-        caRotateStartCommand(run),
-      ),
-    );

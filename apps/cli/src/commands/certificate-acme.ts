@@ -1,4 +1,4 @@
-// Implements `quorate certificate acme`, which configures the certificate that the cluster orders from an ACME CA.
+// Implements `quorate cluster certificate acme`, which configures the certificate that the cluster orders from an ACME CA.
 
 import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -17,18 +17,18 @@ import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { z } from 'zod';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatKeyValues } from '../view/table';
 import {
   type CommandFactory,
   confirm,
   defineCommand,
-  defineCommandGroup,
   parseWholeNumber,
   printResult,
   readSecretLines,
   validateInput,
 } from './command';
-import { defineShowCommand, WATCH_OPTION } from './declared-commands';
+import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
 
 type WaitOptions = { readonly wait: boolean };
 type SetOptions = WaitOptions & {
@@ -52,9 +52,9 @@ type SetOptions = WaitOptions & {
 const POLL_MS = 1_000;
 const NO_WAIT_OPTION = ['--no-wait', 'do not wait for the result of the order'] as const;
 
-const showCommand = defineShowCommand({
+export const acmeShowCommand = defineQueryCommand('--acme')({
   description: 'Show the ACME settings, the certificate and the result of the last order.',
-  examples: ['quorate certificate acme show'],
+  examples: ['quorate cluster certificate show --acme'],
   options: [WATCH_OPTION],
   output: AcmeStatusSchema,
   call: (api, _input, callOptions) => api.acme.get.query(undefined, callOptions),
@@ -62,10 +62,14 @@ const showCommand = defineShowCommand({
 });
 
 const setCommand: CommandFactory = (run) =>
-  defineCommand('set', 'Replace the ACME settings and order a certificate. Stored secrets are kept if you omit them.', [
-    'quorate certificate acme set --domains quorate.example.net --email ops@example.net --accept-terms',
-    `quorate certificate acme set --domains '*.example.net' --accept-terms --dns cloudflare --dns-secret-stdin`,
-  ])
+  defineCommand(
+    'acme',
+    'Replace the ACME settings and order a certificate. Stored secrets are kept if you omit them.',
+    [
+      'quorate cluster certificate acme --domains quorate.example.net --email ops@example.net --accept-terms',
+      `quorate cluster certificate acme --domains '*.example.net' --accept-terms --dns cloudflare --dns-secret-stdin`,
+    ],
+  )
     .requiredOption('--domains <name...>', 'domain names of the certificate')
     .requiredOption('--accept-terms', "accept the CA's terms of service")
     .option('--email <address>', 'contact address of the ACME account')
@@ -96,7 +100,9 @@ const setCommand: CommandFactory = (run) =>
     );
 
 const renewCommand: CommandFactory = (run) =>
-  defineCommand('renew', 'Order a new certificate now, or retry a failed order.', ['quorate certificate acme renew'])
+  defineCommand('--renew', 'Order a new certificate now, or retry a failed order.', [
+    'quorate cluster certificate acme --renew',
+  ])
     .option(...NO_WAIT_OPTION)
     .action(
       run(async (session, options: WaitOptions) => {
@@ -106,9 +112,9 @@ const renewCommand: CommandFactory = (run) =>
       }),
     );
 
-const deleteCommand: CommandFactory = (run) =>
-  defineCommand('delete', 'Delete the ACME settings, account key and certificate.', [
-    'quorate certificate acme delete --yes',
+export const acmeDeleteCommand: CommandFactory = (run) =>
+  defineCommand('--acme', 'Delete the ACME settings, account key and certificate.', [
+    'quorate cluster certificate delete --acme --yes',
   ])
     .option('--yes', 'skip the confirmation prompt')
     .action(
@@ -126,11 +132,7 @@ const deleteCommand: CommandFactory = (run) =>
       }),
     );
 
-export const acmeCommand = defineCommandGroup(
-  'acme',
-  "Order the dashboard's certificate from an ACME CA, such as Let's Encrypt.",
-  [showCommand, setCommand, renewCommand, deleteCommand],
-);
+export const acmeCommand = withForms(setCommand, [renewCommand]);
 
 /** Builds the request without validating it. The schema rejects the options that do not apply to the provider. */
 const readSettings = async (session: Session, options: SetOptions): Promise<z.input<typeof AcmeSettingsSchema>> => {
@@ -188,7 +190,8 @@ const printOutcome = async (session: Session, initial: AcmeStatus, { wait }: Wai
 };
 
 const formatStatus = ({ phase, settings, certificate, nextOrderAt, failure }: AcmeStatus): string => {
-  if (settings === null) return 'ACME is not configured. To order a certificate, run "quorate certificate acme set".\n';
+  if (settings === null)
+    return 'ACME is not configured. To order a certificate, run "quorate cluster certificate acme".\n';
   return formatKeyValues([
     ['status', phase],
     ['domains', settings.domains.join(', ')],

@@ -1,4 +1,4 @@
-// Implements `quorate certificate upload`, `show` and `delete`, which manage the dashboard's uploaded certificate.
+// Implements `quorate cluster certificate upload`, `show` and `delete`, which manage the dashboard's uploaded certificate.
 
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
@@ -11,13 +11,16 @@ import {
 } from '@quorate/core/api/certificates';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
+import { withForms } from '../usage/forms';
 import { formatKeyValues } from '../view/table';
+import { caBundleCommand } from './ca';
+import { acmeDeleteCommand, acmeShowCommand } from './certificate-acme';
 import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
 import { defineShowCommand } from './declared-commands';
 
 const showCommand = defineShowCommand({
   description: 'Show the uploaded certificate.',
-  examples: ['quorate certificate show'],
+  examples: ['quorate cluster certificate show'],
   output: UploadedCertificateSchema,
   call: (api, _input, callOptions) => api.uploadedCertificate.get.query(undefined, callOptions),
   format: (status) => formatStatus(status),
@@ -25,8 +28,8 @@ const showCommand = defineShowCommand({
 
 const uploadCommand: CommandFactory = (run) =>
   defineCommand('upload', "Upload the dashboard's certificate and private key for all replicas.", [
-    'quorate certificate upload fullchain.pem privkey.pem',
-    'quorate certificate upload dashboard.pfx --password-stdin < password.txt',
+    'quorate cluster certificate upload fullchain.pem privkey.pem',
+    'quorate cluster certificate upload dashboard.pfx --password-stdin < password.txt',
   ])
     .argument('<file...>', 'a PKCS#12 file, or PEM files with the certificate, its chain and its key')
     .option('--password-stdin', 'read the password from standard input instead of prompting for it')
@@ -51,7 +54,7 @@ const uploadCommand: CommandFactory = (run) =>
     );
 
 const deleteCommand: CommandFactory = (run) =>
-  defineCommand('delete', 'Delete the uploaded certificate and its key.', ['quorate certificate delete --yes'])
+  defineCommand('delete', 'Delete the uploaded certificate and its key.', ['quorate cluster certificate delete --yes'])
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }) => {
@@ -70,7 +73,11 @@ const deleteCommand: CommandFactory = (run) =>
       }),
     );
 
-export const uploadedCertificateCommands = [showCommand, uploadCommand, deleteCommand];
+export const uploadedCertificateCommands = [
+  withForms(showCommand, [acmeShowCommand, caBundleCommand]),
+  uploadCommand,
+  withForms(deleteCommand, [acmeDeleteCommand]),
+];
 
 /** Reads at most one byte more than the schema accepts. */
 const readBase64 = async (path: string): Promise<string> => {
@@ -82,7 +89,7 @@ const readBase64 = async (path: string): Promise<string> => {
 
 const formatStatus = ({ certificate }: UploadedCertificate): string =>
   certificate === null
-    ? 'No certificate is uploaded. To upload one, run "quorate certificate upload".\n'
+    ? 'No certificate is uploaded. To upload one, run "quorate cluster certificate upload".\n'
     : formatKeyValues([
         ['names', certificate.hosts.join(', ')],
         ['used for', 'its DNS names only; IP addresses get the default certificate'],

@@ -1,4 +1,4 @@
-// Implements `quorate certificate`, which lists the TLS certificates of all replicas and manages the dashboard's.
+// Implements `quorate cluster certificate`, which lists the TLS certificates of all replicas and manages the dashboard's.
 
 import { ListCertificatesOutputSchema } from '@quorate/core/api/certificates';
 import { formatCertificates } from '../view/certificates';
@@ -10,8 +10,8 @@ import { defineListCommand, WATCH_OPTION } from './declared-commands';
 const certificateListCommand = defineListCommand({
   description: 'List the TLS certificates of all replicas, sorted by expiration date.',
   examples: [
-    'quorate certificate list',
-    `quorate certificate list --json | jq -r '.replicas[].certificates[]? | select(.isRenewed | not) | [.use, .notAfter] | @tsv'`,
+    'quorate cluster certificate list',
+    `quorate cluster certificate list --json | jq -r '.replicas[].certificates[]? | select(.isRenewed | not) | [.use, .notAfter] | @tsv'`,
   ],
   options: [WATCH_OPTION],
   output: ListCertificatesOutputSchema,

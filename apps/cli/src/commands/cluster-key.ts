@@ -1,12 +1,12 @@
-// Implements `quorate cluster-key`, which rotates the key that encrypts stored secrets and backups. The rotation runs
+// Implements `quorate cluster rotate --key`, which rotates the key that encrypts stored secrets and backups. The rotation runs
 // in the cluster, and the CLI only starts it.
 
 import { Command } from 'commander';
-import { type CommandFactory, confirm, defineCommand } from './command';
+import { type CommandFactory, confirm } from './command';
 import { followOperation, requestTask } from './follow-operation';
 
-const clusterKeyRotateCommand: CommandFactory = (run) =>
-  new Command('rotate')
+export const clusterKeyRotateCommand: CommandFactory = (run) =>
+  new Command('--key')
     .description(
       'Rotate the cluster encryption key. Distributes a new key to all voters, then re-encrypts the stored secrets.',
     )
@@ -16,8 +16,8 @@ const clusterKeyRotateCommand: CommandFactory = (run) =>
       'after',
       `
 Examples:
-  quorate cluster-key rotate
-  quorate cluster-key rotate --yes --no-wait --json
+  quorate cluster rotate --key
+  quorate cluster rotate --key --yes --no-wait --json
 
 No replica restarts, and users stay signed in. Voters keep the old key to decrypt older backups.
 Create a new recovery kit after the rotation.`,
@@ -39,8 +39,3 @@ Create a new recovery kit after the rotation.`,
         );
       }),
     );
-
-export const clusterKeyCommand: CommandFactory = (run) =>
-  defineCommand('cluster-key', 'Manage the cluster key, which encrypts stored secrets and backups.').addCommand(
-    clusterKeyRotateCommand(run),
-  );

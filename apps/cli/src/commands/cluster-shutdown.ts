@@ -1,4 +1,4 @@
-// Implements `quorate cluster shutdown`, which is also available as `quorate host shutdown --all`.
+// Implements `quorate cluster shutdown`, which is also available as `quorate cluster shutdown`.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { StartShutdownInputSchema } from '@quorate/core/api/cluster-shutdown';
@@ -137,11 +137,11 @@ const shutDown = async (session: Session, options: Options): Promise<void> => {
   printResult(session, shutdown, () => toLines(lines));
 };
 
-const defineShutdown = (prefix: string) =>
+export const clusterShutdownCommand: CommandFactory = (run) =>
   defineCommand(
     'shutdown',
     'Shut down all guests in reverse start order, and then power off all hosts. The VMs start again after the power-on.',
-    [`${prefix} --dry-run`, prefix, `${prefix} --emergency --timeout 3m --yes`],
+    ['quorate cluster shutdown --dry-run', 'quorate cluster shutdown --emergency --timeout 3m --yes'],
   )
     .option('--timeout <duration>', 'time for all guests together, after which they are powered off (default: 5m)')
     .option(
@@ -150,13 +150,5 @@ const defineShutdown = (prefix: string) =>
     )
     .option('--dry-run', 'show the plan, and change nothing')
     .option('--no-wait', 'return when the shutdown has started')
-    .option('--yes', 'skip the confirmation prompt');
-
-export const clusterShutdownCommand: CommandFactory = (run) =>
-  defineShutdown('quorate cluster shutdown').action(run(shutDown));
-
-/** The option is required, so that no user mistakes the command for the shutdown of one host. */
-export const hostShutdownCommand: CommandFactory = (run) =>
-  defineShutdown('quorate host shutdown --all')
-    .requiredOption('--all', 'confirm that the command applies to all hosts')
+    .option('--yes', 'skip the confirmation prompt')
     .action(run(shutDown));

@@ -8,20 +8,32 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { NodeFailureSchema } from '@quorate/core/placement/placement-reports';
 import { Command } from 'commander';
 import type { Session } from '../session';
+import { defineChoiceCommand, withForms } from '../usage/forms';
 import { formatDatabaseUsage } from '../view/database';
 import { formatNodeFailure } from '../view/placement';
 import { formatSimulation } from '../view/quorum-change';
 import { formatClusterStatus } from '../view/status';
+import { auditCommand } from './audit';
+import { backupCommand } from './backup';
+import { caRotateStartCommand } from './ca';
+import { certificateCommand } from './certificate';
+import { clusterKeyRotateCommand } from './cluster-key';
 import { clusterShutdownCommand } from './cluster-shutdown';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult } from './command';
+import { debugBundleCommand } from './debug';
 import { eventsCommand } from './events';
 import { followOperation, requestTask } from './follow-operation';
+import { haCommand } from './ha';
+import { upgradeCommand } from './host-operations';
 import { joinTokenCommand } from './join-token';
 import { leaderCommand } from './leader';
 import { memberCommand } from './member';
 import { failoverSafeCommand, rebootSafeCommand } from './member-maintenance';
 import { rebalanceCommand } from './placement';
-import { rejoinCommand } from './rejoin';
+import { recoverCommand } from './recover';
+import { recoveryKitCommand } from './recovery-kit';
+import { restoreCommand } from './restore';
+import { siteCommand } from './site';
 import { takeOverCommand } from './take-over';
 import { watchStatus } from './watch';
 
@@ -49,10 +61,11 @@ const statusCommand: CommandFactory = (run) =>
     );
 
 const activeCommand: CommandFactory = (run) =>
-  defineCommand('active', 'Show which replica holds the virtual IP. To move the virtual IP, drain that replica.', [
-    'quorate cluster active',
-    'quorate cluster active --json | jq -r .active',
-  ]).action(
+  defineCommand(
+    '--virtual-ip',
+    'Show which replica holds the virtual IP. To move the virtual IP, drain that replica.',
+    ['quorate cluster status --virtual-ip', 'quorate cluster status --virtual-ip --json | jq -r .active'],
+  ).action(
     run(async (session) => {
       const { virtualIp = { addresses: [], active: null } } = await (await session.connect()).status();
       const { addresses, active } = virtualIp;
@@ -134,13 +147,8 @@ const databaseCommand: CommandFactory = (run) =>
     }),
   );
 
-/**
- * How long status requests may fail before the command gives up. The coordinating replica also defragments its own etcd
- * member, and cannot answer database requests during that time.
- */
-
 const defragCommand: CommandFactory = (run) =>
-  new Command('defrag')
+  new Command('--defrag')
     .description(
       'Free unused space in the etcd database. Compacts the history, defragments each member (leader last) and clears the NOSPACE alarm.',
     )
@@ -149,8 +157,8 @@ const defragCommand: CommandFactory = (run) =>
       'after',
       `
 Examples:
-  quorate cluster defrag
-  quorate cluster defrag --yes --json
+  quorate cluster database --defrag
+  quorate cluster database --defrag --yes --json
 
 This command also works when the database is full and rejects writes. Each member is unavailable while it is being
 defragmented, typically for a few seconds per GiB.`,
@@ -180,22 +188,35 @@ const defragment = async (session: Session, { yes }: { yes?: boolean }): Promise
 
 export const clusterCommand = defineCommandGroup(
   'cluster',
-  'Manage the cluster, including members, leadership, join tokens, the etcd database and events.',
+  'Manage the control plane, and its backups and certificates.',
   [
-    statusCommand,
+    withForms(statusCommand, [activeCommand]),
     memberCommand,
-    rejoinCommand,
     leaderCommand,
-    activeCommand,
     joinTokenCommand,
+    haCommand,
     simulateCommand,
+    defineChoiceCommand('check', 'Check whether a failover or a reboot would be safe now.', [
+      failoverSafeCommand,
+      rebootSafeCommand,
+    ]),
     rebalanceCommand,
-    failoverSafeCommand,
-    rebootSafeCommand,
-    databaseCommand,
-    defragCommand,
-    eventsCommand,
+    upgradeCommand,
     clusterShutdownCommand,
+    backupCommand,
+    restoreCommand,
+    recoverCommand,
+    recoveryKitCommand,
+    siteCommand,
     takeOverCommand,
+    certificateCommand,
+    defineChoiceCommand('rotate', 'Rotate the cluster CA or the cluster key.', [
+      caRotateStartCommand,
+      clusterKeyRotateCommand,
+    ]),
+    withForms(databaseCommand, [defragCommand]),
+    eventsCommand,
+    auditCommand,
+    debugBundleCommand,
   ],
 );

@@ -1,7 +1,6 @@
 // Implements `quorate config`, which manages the contexts (saved cluster connections) in the local configuration file.
 // These commands never contact a cluster.
 
-import { AppError } from '@quorate/core/errors/app-error';
 import { getContext, withoutContext } from '../context/contexts';
 import { describeContexts, formatContext, formatContexts } from '../view/contexts';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult } from './command';
@@ -10,14 +9,21 @@ const configListCommand: CommandFactory = (run) =>
   defineCommand('list', 'List the contexts created by "quorate login", and mark the current context.', [
     'quorate config list',
     `quorate config list --json | jq -r '.contexts[] | select(.isCurrent).name'`,
-  ]).action(
-    run(async (session) => {
-      const contexts = describeContexts(await session.contexts.read());
-      printResult(session, { file: session.contexts.path, contexts }, () =>
-        formatContexts(contexts, session.terminal.now()),
-      );
-    }),
-  );
+  ])
+    .alias('show')
+    .argument('[context]', "show this context's endpoints, trusted CA and user; the API token is never printed")
+    .action(
+      run(async (session, _options, [name]) => {
+        const config = await session.contexts.read();
+        const contexts = describeContexts(config);
+        if (name !== undefined) getContext(config, name);
+        const named = contexts.find((context) => context.name === name);
+        if (named !== undefined) return printResult(session, named, () => formatContext(named, session.terminal.now()));
+        printResult(session, { file: session.contexts.path, contexts }, () =>
+          formatContexts(contexts, session.terminal.now()),
+        );
+      }),
+    );
 
 const configDeleteCommand: CommandFactory = (run) =>
   defineCommand(
@@ -43,29 +49,6 @@ const configDeleteCommand: CommandFactory = (run) =>
       }),
     );
 
-const configShowCommand: CommandFactory = (run) =>
-  defineCommand('show', "Show a context's endpoints, trusted CA and user. The API token is never printed.", [
-    'quorate config show',
-    `quorate config show production --json | jq -r '.endpoints[]'`,
-  ])
-    .argument('[context]', 'context name (default: the current context)')
-    .action(
-      run(async (session, _options, [nameArgument]) => {
-        const config = await session.contexts.read();
-        const name = nameArgument ?? session.options.context ?? (session.env.QUORATE_CONTEXT || config.current);
-        if (!name)
-          throw new AppError('NOT_FOUND', {
-            message: 'no current context is set',
-            hint: 'Specify a context name. Run "quorate config list" to list the contexts.',
-          });
-        getContext(config, name);
-        const matches = describeContexts(config).filter((candidate) => candidate.name === name);
-        printResult(session, matches[0], () =>
-          matches.map((candidate) => formatContext(candidate, session.terminal.now())).join(''),
-        );
-      }),
-    );
-
 const configUseCommand: CommandFactory = (run) =>
   defineCommand(
     'use',
@@ -85,5 +68,5 @@ const configUseCommand: CommandFactory = (run) =>
 export const configCommand = defineCommandGroup(
   'config',
   "Manage client contexts. A context stores a cluster's endpoints, its trusted CA and your credentials.",
-  [configListCommand, configUseCommand, configShowCommand, configDeleteCommand],
+  [configListCommand, configUseCommand, configDeleteCommand],
 );

@@ -1,4 +1,4 @@
-// Implements `quorate debug`, which collects host statistics, logs and debug bundles from the replicas.
+// Implements `quorate host list --load`, `host logs` and `cluster debug-bundle`, which collects host statistics, logs and debug bundles from the replicas.
 
 import { writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -25,7 +25,6 @@ import { type Column, formatTable } from '../view/table';
 import {
   type CommandFactory,
   defineCommand,
-  defineCommandGroup,
   isRetryableQueryError,
   parseWholeNumber,
   printResult,
@@ -67,11 +66,11 @@ const formatHosts = ({ hosts }: HostsOutput, { terminal }: Session): string => {
   ].join('');
 };
 
-const hostsCommand: CommandFactory = (run) =>
+export const hostLoadCommand: CommandFactory = (run) =>
   defineCommand(
-    'hosts',
+    '--load',
     "Show CPU usage, free memory, free disk space, clock offset and network latency for each replica's host. Works without quorum.",
-    ['quorate debug hosts', 'quorate debug hosts --watch'],
+    ['quorate host list --load', 'quorate host list --load --watch'],
   )
     .option('--watch', 'keep refreshing the output until interrupted')
     .action(
@@ -98,10 +97,10 @@ type LogOptions = {
   readonly follow?: boolean;
 };
 
-const logCommand: CommandFactory = (run) =>
+export const hostLogsCommand: CommandFactory = (run) =>
   defineCommand('logs', 'Print the most recent log lines of a host. A replica needs no quorum.', [
-    'quorate debug logs quorate-1 --level warn',
-    'quorate debug logs quorate-1 --etcd --text election --follow',
+    'quorate host logs quorate-1 --level warn',
+    'quorate host logs quorate-1 --etcd --text election --follow',
   ])
     .argument('[host]', 'name of a replica or node (default: the connected replica)')
     .option('--etcd', "show the replica's etcd log instead of the quorated log")
@@ -170,11 +169,11 @@ const followLog = async (
   }
 };
 
-const bundleCommand: CommandFactory = (run) =>
+export const debugBundleCommand: CommandFactory = (run) =>
   defineCommand(
-    'bundle',
+    'debug-bundle',
     'Create a debug bundle with the status, settings, events and logs of all replicas. Secrets are excluded. Works without quorum.',
-    ['quorate debug bundle', 'quorate debug bundle --to /tmp/debug-bundle.json'],
+    ['quorate cluster debug-bundle', 'quorate cluster debug-bundle --to /tmp/debug-bundle.json'],
   )
     .option(
       '--to <file>',
@@ -203,9 +202,3 @@ const bundleCommand: CommandFactory = (run) =>
         printResult(session, { file, parts: Object.keys(parts), missing }, () => [...skippedLines, summary].join(''));
       }),
     );
-
-export const debugCommand = defineCommandGroup(
-  'debug',
-  'Collect logs, host metrics and debug bundles from any replica.',
-  [hostsCommand, logCommand, bundleCommand],
-);

@@ -144,7 +144,7 @@ const parseName = (command: Command, { nameSchema }: CommandParameters): string 
   return name;
 };
 
-/** Returns the words after `quorate`, such as "node show". */
+/** Returns the words after `quorate`, such as "host show". */
 const getTypedName = (command: Command): string => commandPath(command).slice(1).join(' ');
 
 /** Concatenates the arrays of two pages. All other fields are those of the later page. */

@@ -1,4 +1,4 @@
-// Implements `quorate device`, which names PCI and USB hardware for VMs, and `quorate host device`.
+// Implements `quorate host device`, which names PCI and USB hardware for VMs, and `quorate host device`.
 
 import { type Device, deviceKind } from '@quorate/core/api/devices';
 import { type ListHostDevicesOutput, ListHostDevicesOutputSchema } from '@quorate/core/api/host-devices';
@@ -9,10 +9,12 @@ import { formatSelector, HARDWARE_ID, PCI_ADDRESS, USB_PORT } from '@quorate/cor
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { getLabelLines } from '../view/labels';
 import { formatKeyValues, formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
-import { defineListCommand, WATCH_OPTION } from './declared-commands';
+import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
+import { withLabelOptions } from './labels';
 import { defineResourceCommand } from './resource-commands';
 import { createResource, editResource, getResource } from './resource-requests';
 
@@ -22,7 +24,8 @@ type MapOptions = { readonly map?: readonly string[] };
 const collect = (value: string, before: readonly string[] = []) => [...before, value];
 
 const formatDevices = (devices: readonly Device[], { terminal }: Session): string => {
-  if (devices.length === 0) return 'No devices found. An administrator can add one with "quorate device create".\n';
+  if (devices.length === 0)
+    return 'No devices found. An administrator can add one with "quorate host device create".\n';
   return formatTable<Device>(
     [
       { title: 'NAME', cell: ({ metadata }) => metadata.name },
@@ -61,7 +64,7 @@ const resolveMapping = async (session: Session, text: string, current: Spec | un
   const hardware = typed.toLowerCase().replace(/^(?=[0-9a-f]{2}:[0-9a-f]{2}(\.\d)?$)/, '0000:');
   const isId = HARDWARE_ID.test(hardware);
   const type = PCI_ADDRESS.test(hardware) ? 'pci' : 'usb';
-  const hint = `Run "quorate host device list ${node || 'HOST'}" to see the hardware.`;
+  const hint = `Run "quorate host show --devices ${node || 'HOST'}" to see the hardware.`;
   if (type === 'usb' && !isId && !USB_PORT.test(hardware))
     throw invalidInput(`--map "${text}" must be NODE=HARDWARE, with a PCI address, a USB port or a USB ID`, hint);
   const kept = current?.mappings.find((entry) => entry.node === node && (entry.address ?? entry.id) === hardware);
@@ -103,8 +106,8 @@ const withMapOption = (command: Command): Command =>
 const createCommand: CommandFactory = (run) =>
   withMapOption(
     defineCommand('create', 'Name PCI or USB hardware, so that VMs can request it. Requires the admin role.', [
-      'quorate device create gpu --map n1=0000:01:00 --map n2=0000:41:00 --grant default',
-      'quorate device create zigbee --map n1=10c4:ea60',
+      'quorate host device create gpu --map n1=0000:01:00 --map n2=0000:41:00 --grant default',
+      'quorate host device create zigbee --map n1=10c4:ea60',
     ]),
   )
     .argument('<name>', 'name of the new device')
@@ -128,7 +131,7 @@ const updateDevice = async (session: Session, name: string, change: (spec: Spec)
 const setCommand: CommandFactory = (run) =>
   withMapOption(
     defineCommand('set', 'Replace all mappings of a device. A reserved mapping must stay. Requires the admin role.', [
-      'quorate device set gpu --map n1=0000:01:00 --map n3=0000:01:00',
+      'quorate host device set gpu --map n1=0000:01:00 --map n3=0000:01:00',
     ]),
   )
     .argument('<device>', 'name of the device')
@@ -143,7 +146,9 @@ const setCommand: CommandFactory = (run) =>
 const defineGrantCommand =
   (verb: 'grant' | 'revoke', description: string): CommandFactory =>
   (run) =>
-    defineCommand(verb, `${description} Requires the admin role.`, [`quorate device ${verb} gpu research`])
+    defineCommand(`--${verb}`, `${description} Requires the admin role.`, [
+      `quorate host device set gpu --${verb} research`,
+    ])
       .argument('<device>', 'name of the device')
       .argument('<project>', 'name of the project')
       .action(
@@ -151,7 +156,7 @@ const defineGrantCommand =
           updateDevice(session, name, ({ projects }) => {
             if (verb === 'grant') return { projects: [...new Set([...projects, project])] };
             if (projects.includes(project)) return { projects: projects.filter((other) => other !== project) };
-            const hint = `Run "quorate device show ${name}" to see its projects.`;
+            const hint = `Run "quorate host device show ${name}" to see its projects.`;
             throw new AppError('NOT_FOUND', { message: `device ${name} is not granted to project ${project}`, hint });
           }),
         ),
@@ -166,10 +171,10 @@ export const deviceCommand = defineResourceCommand(deviceKind, {
     derived.list,
     derived.show,
     createCommand,
-    setCommand,
-    defineGrantCommand('grant', "Let a project's VMs use a device."),
-    defineGrantCommand('revoke', "Revoke a project's grant. None of its VMs may have the device."),
-    derived.label,
+    withForms(withLabelOptions(deviceKind, setCommand), [
+      defineGrantCommand('grant', "Let a project's VMs use a device."),
+      defineGrantCommand('revoke', "Revoke a project's grant. None of its VMs may have the device."),
+    ]),
     derived.delete,
   ],
 });
@@ -192,15 +197,13 @@ const formatHardware = ({ pciProblem, devices }: ListHostDevicesOutput, { termin
   return pciProblem === null ? list : `${list}\n${sanitizeLine(pciProblem)}\n`;
 };
 
-export const hostDeviceCommand = defineCommandGroup('device', 'List the PCI and USB hardware of hosts.', [
-  defineListCommand({
-    description: 'List the PCI and USB devices of a host with their IOMMU groups, and whether VMs can use them.',
-    examples: ['quorate host device list n1'],
-    argument: ['<host>', 'name of the host'],
-    nameSchema: NamedHostSchema,
-    options: [WATCH_OPTION],
-    output: ListHostDevicesOutputSchema,
-    call: (api, { name }, call) => api.hostDevices.list.query({ name }, call),
-    format: formatHardware,
-  }),
-]);
+export const hostHardwareCommand = defineQueryCommand('--devices')({
+  description: 'List the PCI and USB devices of a host with their IOMMU groups, and whether VMs can use them.',
+  examples: ['quorate host show --devices n1'],
+  argument: ['<host>', 'name of the host'],
+  nameSchema: NamedHostSchema,
+  options: [WATCH_OPTION],
+  output: ListHostDevicesOutputSchema,
+  call: (api, { name }, call) => api.hostDevices.list.query({ name }, call),
+  format: formatHardware,
+});

@@ -50,7 +50,7 @@ export const waitForTask = async (session: Session, first: Task): Promise<Task> 
     return task;
   } finally {
     if (session.signal.aborted && !session.isJson)
-      session.terminal.err(`The task continues. Follow it with "quorate task wait ${first.id}".\n`);
+      session.terminal.err(`The task continues. Follow it with "quorate task show --wait ${first.id}".\n`);
   }
 };
 
@@ -76,7 +76,7 @@ export const requireSuccess = ({ id, title, state, failure }: Task): void => {
 /** Prints a task's state in one line, followed by its outcome. */
 export const printTask = (session: Session, task: Task): void => {
   const progress = task.state === 'paused' ? ` (${describeTaskProgress(task)})` : '';
-  const running = task.state === 'running' ? [`Follow it with "quorate task wait ${task.id}".`] : [];
+  const running = task.state === 'running' ? [`Follow it with "quorate task show --wait ${task.id}".`] : [];
   printResult(
     session,
     task,

@@ -1,4 +1,4 @@
-// Implements `quorate ha`, which suspends and resumes VM high availability.
+// Implements `quorate cluster ha`, which suspends and resumes VM high availability.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -15,17 +15,10 @@ import {
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeHaReachability, HA_NODE_STATE_TEXTS, HA_STATE_TEXTS } from '@quorate/core/text/ha-states';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatTimestamp } from '../view/format';
 import { formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
+import { type CommandFactory, confirm, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
 
 type WaitOptions = { readonly wait: boolean; readonly waitSeconds: string };
 
@@ -75,7 +68,7 @@ const waitForNodes = async (
     if (performance.now() >= untilMs)
       throw new AppError('TIMEOUT', {
         message: `HA is still ${waitsIn}, because these nodes have not confirmed: ${names}`,
-        hint: `${HA_STATE_TEXTS[waitsIn]} Reconnect each node, or power it off and run "quorate ha confirm-off NODE".`,
+        hint: `${HA_STATE_TEXTS[waitsIn]} Reconnect each node, or power it off and run "quorate host confirm-off NODE".`,
       });
     if (names !== reported && !session.isJson) session.terminal.err(`Waiting for ${names}\n`);
     reported = names;
@@ -85,8 +78,8 @@ const waitForNodes = async (
 };
 
 const statusCommand: CommandFactory = (run) =>
-  defineCommand('status', 'Show whether HA is suspended, who holds the suspension, and which nodes are armed.', [
-    'quorate ha status',
+  defineCommand('ha', 'Show whether HA is suspended, who holds the suspension, and which nodes are armed.', [
+    'quorate cluster ha',
   ]).action(
     run(async (session) => {
       const status = await readStatus(session);
@@ -96,9 +89,9 @@ const statusCommand: CommandFactory = (run) =>
 
 const suspendCommand: CommandFactory = (run) =>
   defineCommand(
-    'suspend',
+    '--suspend',
     'Stop failover and disarm the self-fencing of all nodes, so that losing quorum stops no VM. Waits until every node has confirmed. Requires the admin role.',
-    ['quorate ha suspend --reason "replacing the core switch"'],
+    ['quorate cluster ha --suspend --reason "replacing the core switch"'],
   )
     .option('--reason <text>', 'the reason that the health check shows')
     .option(...NO_WAIT_OPTION)
@@ -119,11 +112,11 @@ const suspendCommand: CommandFactory = (run) =>
 
 const resumeCommand: CommandFactory = (run) =>
   defineCommand(
-    'resume',
+    '--resume',
     'Release a hold on the suspension of HA. After the last hold, waits until every node has re-armed. Requires the admin role.',
-    ['quorate ha resume'],
+    ['quorate cluster ha --resume'],
   )
-    .option('--holder <name>', 'the hold to release, as listed by "quorate ha status"', ADMINISTRATOR_HOLDER)
+    .option('--holder <name>', 'the hold to release, as listed by "quorate cluster ha"', ADMINISTRATOR_HOLDER)
     .option(...NO_WAIT_OPTION)
     .option(...WAIT_SECONDS_OPTION)
     .action(
@@ -138,7 +131,7 @@ const resumeCommand: CommandFactory = (run) =>
           if (!holds.some((hold) => hold.holder === holder))
             throw new AppError('NOT_FOUND', {
               message: `there is no hold named ${holder}`,
-              hint: 'Run "quorate ha status" to list the holds.',
+              hint: 'Run "quorate cluster ha" to list the holds.',
             });
         }
         const first = await connection.request(HaStatusSchema, (api, callOptions) =>
@@ -149,17 +142,17 @@ const resumeCommand: CommandFactory = (run) =>
       }),
     );
 
-const confirmOffCommand: CommandFactory = (run) =>
+export const confirmOffCommand: CommandFactory = (run) =>
   defineCommand(
     'confirm-off',
     'Confirm that an unreachable node is powered off, so that its HA VMs can fail over. If the host is still running, those VMs run twice and corrupt their disks. Requires the admin role.',
-    ['quorate ha confirm-off rack-4'],
+    ['quorate host confirm-off rack-4'],
   )
     .argument('<node>', 'name of the node')
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
-        const input = validateInput(ConfirmNodeOffInputSchema, { name, confirm: name }, 'ha confirm-off');
+        const input = validateInput(ConfirmNodeOffInputSchema, { name, confirm: name }, 'host confirm-off');
         if (yes !== true)
           await confirm(session, {
             expected: name,
@@ -174,9 +167,4 @@ const confirmOffCommand: CommandFactory = (run) =>
       }),
     );
 
-export const haCommand = defineCommandGroup('ha', 'Suspend and resume VM high availability for planned work.', [
-  statusCommand,
-  suspendCommand,
-  resumeCommand,
-  confirmOffCommand,
-]);
+export const haCommand = withForms(statusCommand, [suspendCommand, resumeCommand]);

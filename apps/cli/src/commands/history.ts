@@ -1,4 +1,4 @@
-// Implements the commands that show the metrics history: `vm history`, `node history`, `node top` and `pool history`.
+// Implements the commands that show the metrics history of VMs, hosts and storage pools.
 
 import {
   BusiestVmsInputSchema,
@@ -107,9 +107,9 @@ const formatBusiestVms = ({ offReason, from, until, vms }: BusiestVmsOutput, by:
 
 export const vmHistoryCommand: CommandFactory = (run) =>
   withRange(
-    defineCommand('history', "Show the history of a VM's CPU, memory, disk and network metrics.", [
-      'quorate vm history web1',
-      'quorate vm history web1 --span 2h --until 2026-11-21T04:00Z',
+    defineCommand('--history', "Show the history of a VM's CPU, memory, disk and network metrics.", [
+      'quorate vm show --history web1',
+      'quorate vm show --history web1 --span 2h --until 2026-11-21T04:00Z',
     ]),
   )
     .argument('<name>', 'name of the VM')
@@ -125,7 +125,7 @@ export const vmHistoryCommand: CommandFactory = (run) =>
 export const nodeHistoryCommand: CommandFactory = (run) =>
   withRange(
     defineCommand('history', 'Show the history of the load of a whole host, which can be a node or a replica.', [
-      'quorate node history rack-4 --span 7d',
+      'quorate host history rack-4 --span 7d',
     ]),
   )
     .argument('<node>', 'name of the node or replica')
@@ -140,8 +140,8 @@ export const nodeHistoryCommand: CommandFactory = (run) =>
 
 export const poolHistoryCommand: CommandFactory = (run) =>
   withRange(
-    defineCommand('history', "Show the history of a storage pool's used space.", [
-      'quorate pool history local --node rack-4 --span 90d',
+    defineCommand('--history', "Show the history of a storage pool's used space.", [
+      'quorate storage show --history local --node rack-4 --span 90d',
     ]),
   )
     .argument('<name>', 'name of the storage pool')
@@ -157,10 +157,14 @@ export const poolHistoryCommand: CommandFactory = (run) =>
 
 export const nodeTopCommand: CommandFactory = (run) =>
   withPeriod(
-    defineCommand('top', 'List the busiest VMs of a node in a period, including VMs that have since left the node.', [
-      'quorate node top rack-4 --span 1h',
-      'quorate node top rack-4 --by diskWriteBytesPerSecond --span 2h --until 2026-11-21T04:00Z',
-    ]),
+    defineCommand(
+      '--by-vm',
+      'List the busiest VMs of a node in a period, including VMs that have since left the node.',
+      [
+        'quorate host history --by-vm rack-4 --span 1h',
+        'quorate host history --by-vm rack-4 --by diskWriteBytesPerSecond --span 2h --until 2026-11-21T04:00Z',
+      ],
+    ),
   )
     .argument('<node>', 'name of the node')
     .option('--by <metric>', `metric to rank by: ${VM_METRICS.map(({ id }) => id).join(', ')}`, 'cpuCores')

@@ -305,15 +305,15 @@ const deletePoolCommand: CommandFactory = (run) =>
 const formatNfsResult = (summary: string, { skipped }: NfsOutput): string =>
   toLines([summary, ...skipped.map(({ node, reason }) => `Skipped ${node}: ${reason}`)]);
 
-const mountNfsCommand: CommandFactory = (run) =>
-  defineCommand('mount-nfs', 'Mount an NFS export on all current and future nodes, as a shared storage pool.', [
-    'quorate host disk mount-nfs nas 192.0.2.5:/srv/vms',
+export const mountNfsCommand: CommandFactory = (run) =>
+  defineCommand('--nfs', 'Mount an NFS export on all current and future nodes, as a shared storage pool.', [
+    'quorate storage create nas --nfs 192.0.2.5:/srv/vms',
   ])
     .argument(...POOL_ARGUMENT)
     .argument('<source>', 'the export, as SERVER:/PATH')
     .action(
       run(async (session, _options, [pool = '', source = '']) => {
-        const input = validateInput(MountNfsInputSchema, { pool, source }, 'host disk mount-nfs');
+        const input = validateInput(MountNfsInputSchema, { pool, source }, 'storage create --nfs');
         const client = await session.connect();
         const result = await client.request(NfsOutputSchema, (api, call) => api.hostDisks.mountNfs.mutate(input, call));
         printResult(session, result, () =>
@@ -322,15 +322,15 @@ const mountNfsCommand: CommandFactory = (run) =>
       }),
     );
 
-const unmountNfsCommand: CommandFactory = (run) =>
-  defineCommand('unmount-nfs', 'Delete an unused NFS storage pool and unmount it. Its files stay on the server.', [
-    'quorate host disk unmount-nfs nas',
+export const unmountNfsCommand: CommandFactory = (run) =>
+  defineCommand('--unmount', 'Delete an unused NFS storage pool and unmount it. Its files stay on the server.', [
+    'quorate storage delete --unmount nas',
   ])
     .argument(...POOL_ARGUMENT)
     .option(...YES_OPTION)
     .action(
       run(async (session, { yes }: Confirmable, [pool = '']) => {
-        const input = validateInput(UnmountNfsInputSchema, { pool }, 'host disk unmount-nfs');
+        const input = validateInput(UnmountNfsInputSchema, { pool }, 'storage delete --unmount');
         const client = await session.connect();
         const phrases = {
           operation: `unmounting storage pool ${pool}`,
@@ -351,6 +351,4 @@ export const hostDiskCommand = defineCommandGroup('disk', 'Manage the disks, mir
   createPoolCommand,
   replaceCommand,
   deletePoolCommand,
-  mountNfsCommand,
-  unmountNfsCommand,
 ]);

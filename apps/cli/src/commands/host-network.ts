@@ -19,6 +19,7 @@ import { type Command, Option } from 'commander';
 import { parse, stringify } from 'yaml';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatHostNetwork, formatNetworkPlan } from '../view/host-network';
 import {
   type CommandFactory,
@@ -91,7 +92,7 @@ const startChange = async (session: Session, start: Start, { yes, wait }: Change
   const unverified = plans.find(({ needsConfirmation }) => needsConfirmation);
   await followOperation(session, await requestTask(session, start.request), { wait: wait && unverified === undefined });
   if (unverified !== undefined && !session.isJson)
-    session.terminal.out(`To keep the change, run "quorate host network confirm ${unverified.host}".\n`);
+    session.terminal.out(`To keep the change, run "quorate host network apply --confirm ${unverified.host}".\n`);
 };
 
 const changeNetwork = async (
@@ -190,7 +191,9 @@ const deleteCommand: CommandFactory = (run) =>
   );
 
 const exportCommand: CommandFactory = (run) =>
-  defineCommand('export', 'Print the managed interfaces of a host as YAML.', ['quorate host network export n1'])
+  defineCommand('--export', 'Print the managed interfaces of a host as YAML.', [
+    'quorate host network show --export n1',
+  ])
     .argument(...HOST_ARGUMENT)
     .action(
       run(async (session, _: object, [name = '']) => {
@@ -214,7 +217,10 @@ const applyCommand: CommandFactory = (run) =>
       'quorate host network apply n1 --file n1-network.yaml',
     ])
       .argument(...HOST_ARGUMENT)
-      .requiredOption('-f, --file <file>', 'file in the format of "export", or "-" for standard input'),
+      .requiredOption(
+        '-f, --file <file>',
+        'file in the format of "quorate host network show --export", or "-" for standard input',
+      ),
   ).action(
     run(async (session, options: ChangeOptions & { file: string }, [name = '']) => {
       const config = await readConfig(session, options.file);
@@ -225,7 +231,7 @@ const applyCommand: CommandFactory = (run) =>
 const defineTrialCommand =
   (verb: 'confirm' | 'revert', description: string): CommandFactory =>
   (run) =>
-    defineCommand(verb, description, [`quorate host network ${verb} n1`])
+    defineCommand(`--${verb}`, description, [`quorate host network apply n1 --${verb}`])
       .argument(...HOST_ARGUMENT)
       .action(
         run(async (session, _: object, [name = '']) => {
@@ -249,12 +255,12 @@ const defineTrialCommand =
         }),
       );
 
-const connectLanCommand: CommandFactory = (run) =>
+export const connectLanCommand: CommandFactory = (run) =>
   withChangeOptions(
     defineCommand(
       'connect-lan',
       'Connect VMs to the LAN: create a bridge on every node, and a VM network that uses it.',
-      ['quorate host network connect-lan'],
+      ['quorate network connect-lan'],
     )
       .option('--bridge <name>', 'name of the bridge', 'br0')
       .option('--network <name>', 'name of the VM network', 'lan'),
@@ -284,13 +290,12 @@ const connectLanCommand: CommandFactory = (run) =>
   );
 
 export const hostNetworkCommand = defineCommandGroup('network', 'Show and change the network interfaces of hosts.', [
-  showCommand,
+  withForms(showCommand, [exportCommand]),
   createCommand,
   setCommand,
   deleteCommand,
-  exportCommand,
-  applyCommand,
-  defineTrialCommand('confirm', 'Keep a network change that no other host can verify.'),
-  defineTrialCommand('revert', 'Revert a network change that is still in progress.'),
-  connectLanCommand,
+  withForms(applyCommand, [
+    defineTrialCommand('confirm', 'Keep a network change that no other host can verify.'),
+    defineTrialCommand('revert', 'Revert a network change that is still in progress.'),
+  ]),
 ]);

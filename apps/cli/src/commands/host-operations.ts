@@ -16,11 +16,13 @@ import { listDowntime } from '@quorate/core/vms/downtime';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatHostPlan } from '../view/host-operations';
 import { formatTable } from '../view/table';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
 import { defineQueryCommand } from './declared-commands';
 import { followOperation, NO_WAIT_OPERATION, readTask, requestTask } from './follow-operation';
+import { nodeDrainCommand } from './node-drain';
 
 type Options = Partial<Record<'yes' | 'allowDowntime' | 'dryRun' | 'all' | 'wait', boolean>> & { reason?: string };
 
@@ -85,15 +87,15 @@ const withStartOptions = (command: Command): Command =>
 const startMaintenanceCommand: CommandFactory = (run) =>
   withStartOptions(
     defineCommand(
-      'start',
+      'maintenance',
       'Check that a host can be taken out of service, move its VMs away, and lock out other hosts.',
-      ['quorate host maintenance start n2 --reason "replace a fan"'],
+      ['quorate host maintenance n2 --reason "replace a fan"'],
     ).argument('<host>', 'name of the host'),
   ).action(run(start('maintenance')));
 
 const endMaintenanceCommand: CommandFactory = (run) =>
-  defineCommand('end', 'Wait until the host in maintenance is healthy, and return its VMs.', [
-    'quorate host maintenance end',
+  defineCommand('--end', 'Wait until the host in maintenance is healthy, and return its VMs.', [
+    'quorate host maintenance --end',
   ])
     .option(...NO_WAIT_OPERATION)
     .action(
@@ -122,39 +124,35 @@ const rebootCommand: CommandFactory = (run) =>
 const updateCommand: CommandFactory = (run) =>
   withStartOptions(
     defineCommand(
-      'install-updates',
+      'update',
       'Install the updates of the operating system. One host at a time is drained, updated, rebooted and verified. The first failure stops the operation.',
-      [
-        'quorate host install-updates --all --dry-run',
-        'quorate host install-updates --all',
-        'quorate host install-updates n2',
-      ],
+      ['quorate host update --all --dry-run', 'quorate host update --all', 'quorate host update n2'],
     )
       .argument('[host]', 'name of the host')
       .option('--all', 'update all hosts'),
   ).action(run(start('update')));
 
-const upgradeCommand: CommandFactory = (run) =>
+export const upgradeCommand: CommandFactory = (run) =>
   defineCommand(
     'upgrade',
     'Upgrade Quorate and etcd. Installs the latest release with apt, unless it is already installed, and restarts one replica at a time. VMs keep running.',
-    ['quorate host upgrade --dry-run', 'quorate host upgrade'],
+    ['quorate cluster upgrade --dry-run', 'quorate cluster upgrade'],
   )
     .option('--dry-run', 'show the version and the checks without changing anything')
     .option(...NO_WAIT_OPERATION)
     .option('--yes', 'skip the confirmation prompt')
     .action(run(start('upgrade')));
 
-const updatesCommand = defineQueryCommand('updates')({
+const updatesCommand = defineQueryCommand('--list')({
   description: 'List the pending updates of a host.',
-  examples: ['quorate host updates n2'],
+  examples: ['quorate host update --list n2'],
   argument: ['<host>', 'name of the host'],
   nameSchema: NamedHostSchema,
   output: ListHostUpdatesOutputSchema,
   call: (api, { name }, call) => api.hosts.listUpdates.query({ name }, call),
   format: ({ name, packages }, { terminal }) =>
     packages.length === 0
-      ? `No updates are known for ${name}. Run "quorate host check-updates" to refresh the package lists.\n`
+      ? `No updates are known for ${name}. Run "quorate host update --check" to refresh the package lists.\n`
       : formatTable<PackageUpdate>(
           [
             { title: 'PACKAGE', cell: (update) => update.name },
@@ -168,7 +166,7 @@ const updatesCommand = defineQueryCommand('updates')({
 });
 
 const checkUpdates = async (session: Session, _: object, [name]: readonly string[]): Promise<void> => {
-  if (name !== undefined) validateInput(NamedHostSchema, { name }, 'host check-updates');
+  if (name !== undefined) validateInput(NamedHostSchema, { name }, 'host update --check');
   const client = await session.connect();
   const { hosts } = await client.request(CheckHostUpdatesOutputSchema, (api, call) =>
     api.hostOperations.checkUpdates.mutate({ name }, call),
@@ -195,20 +193,12 @@ const checkUpdates = async (session: Session, _: object, [name]: readonly string
 };
 
 const checkUpdatesCommand: CommandFactory = (run) =>
-  defineCommand('check-updates', 'Refresh the package lists of one host or of all hosts.', [
-    'quorate host check-updates',
-  ])
+  defineCommand('--check', 'Refresh the package lists of one host or of all hosts.', ['quorate host update --check'])
     .argument('[host]', 'name of the host (default: all hosts)')
     .action(run(checkUpdates));
 
 export const hostOperationCommands: readonly CommandFactory[] = [
-  checkUpdatesCommand,
-  updatesCommand,
-  updateCommand,
-  upgradeCommand,
+  withForms(startMaintenanceCommand, [endMaintenanceCommand, nodeDrainCommand]),
+  withForms(updateCommand, [checkUpdatesCommand, updatesCommand]),
   rebootCommand,
-  defineCommandGroup('maintenance', 'Take a host out of service, and return it.', [
-    startMaintenanceCommand,
-    endMaintenanceCommand,
-  ]),
 ];

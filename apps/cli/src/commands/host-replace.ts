@@ -1,4 +1,4 @@
-// Implements `quorate host replace` and `quorate host replacement`, which replace a dead host with a blank one.
+// Implements `quorate host replace` and its form `--finish`, which replace a dead host with a blank one.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -21,13 +21,13 @@ import { splitList } from '@quorate/core/text/address';
 import { pluralize } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatTimeAgo, formatTimestamp } from '../view/format';
 import { formatTable } from '../view/table';
 import {
   type CommandFactory,
   confirm,
   defineCommand,
-  defineCommandGroup,
   isRetryableQueryError,
   printResult,
   validateInput,
@@ -129,7 +129,7 @@ const askForNics = async ({ terminal, signal }: Session, network: NetworkTakeove
 };
 
 const finish = async (session: Session, options: FinishOptions, [argument = '']: readonly string[]): Promise<void> => {
-  const { name } = validateInput(NamedHostSchema, { name: argument }, 'host replacement finish');
+  const { name } = validateInput(NamedHostSchema, { name: argument }, 'host replace --finish');
   const replacement = await readReplacement(session, name);
   // The server rejects a replacement that is not ready, and names the reason.
   const isReady = !['removing', 'waiting', 'finishing'].includes(replacement.state);
@@ -187,7 +187,7 @@ const replace = async (
   );
   printResult(session, started, () => formatInvitation(started, session));
   if (isJson) return;
-  const command = `"quorate host replacement finish ${name}"`;
+  const command = `"quorate host replace --finish ${name}"`;
   if (!options.wait || !terminal.isInteractive) return terminal.err(`When the new host has joined, run ${command}.\n`);
   terminal.err(`\nWaiting for the new host. You can press Ctrl-C, and run ${command} later.\n`);
   const replacement = await waitForNewHost(session, name);
@@ -209,9 +209,9 @@ const replaceCommand: CommandFactory = (run) =>
 
 const finishCommand: CommandFactory = (run) =>
   defineCommand(
-    'finish',
+    '--finish',
     'Set up the new host after it has joined, and restore the VMs of the old host. The command can be repeated.',
-    ['quorate host replacement finish host-4', 'quorate host replacement finish host-4 --nics eno1=eth0 --restore-vms'],
+    ['quorate host replace --finish host-4', 'quorate host replace --finish host-4 --nics eno1=eth0 --restore-vms'],
   )
     .argument(...HOST_ARGUMENT)
     .option('--nics <old=new,…>', 'NIC of the new host for each NIC in the network configuration of the old host')
@@ -222,7 +222,4 @@ const finishCommand: CommandFactory = (run) =>
     .option(...NO_WAIT_OPERATION)
     .action(run(finish));
 
-export const hostReplaceCommands: readonly CommandFactory[] = [
-  replaceCommand,
-  defineCommandGroup('replacement', 'Finish the replacement of a dead host.', [finishCommand]),
-];
+export const hostReplaceCommand = withForms(replaceCommand, [finishCommand]);

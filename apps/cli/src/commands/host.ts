@@ -1,20 +1,30 @@
-// Implements `quorate host`, which manages the operating systems of replicas and nodes.
+// Implements `quorate host`, which manages the servers of the cluster, whatever their roles are.
 
 import { type Host, HostSchema, ListHostsOutputSchema, NamedHostSchema } from '@quorate/core/api/hosts';
+import { nodeKind } from '@quorate/core/api/nodes';
 import { describeUpdates } from '@quorate/core/hosts/updates';
+import { withForms } from '../usage/forms';
 import { formatTimestamp } from '../view/format';
 import { formatKeyValues, formatTable } from '../view/table';
-import { hostShutdownCommand } from './cluster-shutdown';
 import { defineCommandGroup } from './command';
+import { hostLoadCommand, hostLogsCommand } from './debug';
 import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';
-import { hostDeviceCommand } from './device';
+import { deviceCommand, hostHardwareCommand } from './device';
+import { confirmOffCommand } from './ha';
+import { nodeHistoryCommand, nodeTopCommand } from './history';
 import { hostDiskCommand } from './host-disk';
 import { hostNetworkCommand } from './host-network';
 import { hostOperationCommands } from './host-operations';
-import { hostReplaceCommands } from './host-replace';
+import { hostRemoveCommand } from './host-remove';
+import { hostReplaceCommand } from './host-replace';
+import { hostSetCommand } from './host-set';
+import { hostAddCommand } from './join-token';
+import { memberAddCommand } from './member';
+import { metricsCommand } from './metrics';
+import { listNodeDetails } from './node';
 
 const formatRoles = ({ isReplica, isNode }: Host): string =>
-  [...(isReplica ? ['replica'] : []), ...(isNode ? ['node'] : [])].join(', ');
+  [...(isReplica ? ['control plane'] : []), ...(isNode ? ['VMs'] : [])].join(', ');
 
 const formatState = ({ isOnline, problem }: Host): string => {
   if (!isOnline) return 'offline';
@@ -46,39 +56,48 @@ const listCommand = defineListCommand({
 });
 
 const showCommand = defineShowCommand({
-  description: 'Show the operating system of a host.',
-  examples: ['quorate host show n1'],
+  description: 'Show the state, the resources and the operating system of a host.',
+  examples: ['quorate host show n1', 'quorate host show n1 --json | jq .node.status.used'],
   argument: ['<host>', 'name of the host'],
   nameSchema: NamedHostSchema,
-  output: HostSchema,
-  call: (api, { name }, call) => api.hosts.get.query({ name }, call),
-  format: (host) => {
+  output: HostSchema.extend({ node: nodeKind.resourceSchema.nullable() }),
+  call: async (api, { name }, call) => {
+    const host = await api.hosts.get.query({ name }, call);
+    return { ...host, node: host.isNode ? await api.nodes.get.query({ name }, call) : null };
+  },
+  format: (host, { terminal }) => {
     const { system, updates } = host.report ?? {};
     return formatKeyValues([
       ['Name', host.name],
       ['Roles', formatRoles(host)],
       ['State', formatState(host)],
       ['Problem', host.isOnline ? host.problem : null],
+      ...(host.node === null ? [] : listNodeDetails(host.node, terminal.now())),
       ['Host name', system?.hostname ?? null],
       ['System', system ? `${system.operatingSystem} (${system.arch})` : null],
       ['Kernel', system?.kernel ?? null],
-      ['Booted', system ? formatTimestamp(system.bootedAt, Date.now()) : null],
+      ['Booted', system ? formatTimestamp(system.bootedAt, terminal.now()) : null],
       ['Failed units', system?.failedUnits.join(', ') || null],
       ['Updates', updates ? (updates.readOnlyReason ?? describeUpdates(updates, host.quorateVersion)) : null],
-      ['Last check', updates?.checkedAt ? formatTimestamp(updates.checkedAt, Date.now()) : null],
+      ['Last check', updates?.checkedAt ? formatTimestamp(updates.checkedAt, terminal.now()) : null],
       ['Last check failed', updates?.checkError ?? null],
       ['Reboot required', updates?.rebootReason ?? null],
     ]);
   },
 });
 
-export const hostCommand = defineCommandGroup('host', 'Manage the operating systems of replicas and nodes.', [
-  listCommand,
-  showCommand,
+export const hostCommand = defineCommandGroup('host', 'Add, maintain and remove the servers of the cluster.', [
+  withForms(listCommand, [hostLoadCommand]),
+  withForms(showCommand, [hostHardwareCommand]),
+  withForms(hostAddCommand, [memberAddCommand]),
+  hostSetCommand,
   ...hostOperationCommands,
+  hostReplaceCommand,
+  hostRemoveCommand,
+  confirmOffCommand,
+  withForms(nodeHistoryCommand, [nodeTopCommand, metricsCommand]),
+  hostLogsCommand,
   hostDiskCommand,
-  hostDeviceCommand,
-  hostShutdownCommand,
   hostNetworkCommand,
-  ...hostReplaceCommands,
+  deviceCommand,
 ]);

@@ -24,7 +24,7 @@ import { formatBytes, formatTimeAgo } from '../view/format';
 import { formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { defineDeleteCommand, defineListCommand } from './declared-commands';
-import { defineShowManifestCommand } from './manifest-export';
+import { withManifestByName } from './manifest-export';
 import { followTask, NO_WAIT_OPTION, type TaskOptions } from './vm-task';
 
 type Row = CatalogImage & Pick<Catalog, 'builtInUrl' | 'url'>;
@@ -128,8 +128,7 @@ const deleteCommand = defineDeleteCommand({
 });
 
 export const imageCatalogCommand = defineCommandGroup('catalog', 'Manage the catalogs of cloud images, and mirrors.', [
-  listCommand,
-  defineShowManifestCommand('ImageCatalog', 'a custom catalog', 'company'),
+  withManifestByName('ImageCatalog', listCommand),
   setCommand,
   deleteCommand,
 ]);

@@ -19,6 +19,7 @@ import { type Column, formatKeyValues, formatTable } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
 import { uploadFile } from './file';
 import { imageCatalogCommand, imageFetchCommand } from './image-catalog';
+import { withLabelOptions } from './labels';
 import { getCurrentProject } from './project-names';
 import { defineResourceCommand } from './resource-commands';
 import { getResource, updateResource } from './resource-requests';
@@ -251,15 +252,14 @@ export const imageCommand = defineResourceCommand(imageKind, {
   formatDetails: formatImage,
   list: { description: 'List disk images and ISO images.', hint: CATALOG_HINT },
   show: { description: 'Show an image and the VMs that use it.', examples: ['quorate image show tiny'] },
-  subcommands: ({ list, show, label }) => [
+  subcommands: ({ list, show }) => [
     list,
     show,
     createCommand,
-    setCommand,
+    withLabelOptions(imageKind, setCommand),
     imageFetchCommand,
     imageCatalogCommand,
     copyCommand,
-    label,
     deleteCommand,
   ],
 });

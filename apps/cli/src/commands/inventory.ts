@@ -1,4 +1,4 @@
-// Implements `quorate inventory`, a dynamic inventory for Ansible. The output follows "Inventory script conventions" in
+// Implements `quorate export --ansible`, a dynamic inventory for Ansible. The output follows "Inventory script conventions" in
 // https://docs.ansible.com/ansible/latest/dev_guide/developing_inventory.html.
 
 import { isIP } from 'node:net';
@@ -19,9 +19,9 @@ type Options = {
 };
 
 export const inventoryCommand: CommandFactory = (run) =>
-  defineCommand('inventory', 'Print a dynamic inventory for Ansible, with VMs grouped by project, label and state.', [
-    'quorate inventory',
-    'quorate inventory --project shop --selector env=prod',
+  defineCommand('--ansible', 'Print a dynamic inventory for Ansible, with VMs grouped by project, label and state.', [
+    'quorate export --ansible',
+    'quorate export --ansible --project shop --selector env=prod',
   ])
     .option('--list', 'print all groups and hosts (default)')
     .option('--host <host>', 'print only the variables of this host')

@@ -1,4 +1,4 @@
-// Implements `quorate job enqueue`, which enqueues one job or all jobs in a JSON Lines file. `quorate schedule set`
+// Implements `quorate job enqueue`, which enqueues one job or all jobs in a JSON Lines file. `quorate job schedule set`
 // reuses the job options that are defined here.
 
 import { createReadStream } from 'node:fs';

@@ -29,7 +29,10 @@ import { jobEnqueueCommand } from './job-enqueue';
 import { followJob, waitForJobs } from './job-wait';
 import { LOCAL_OPTION, type LocalOption, toConsistencyInput } from './local-read';
 import { type ListOptions, type PageInput, printPages, withPagingAndSearch } from './paging';
+import { queueCommand } from './queue';
+import { scheduleCommand } from './schedule';
 import { CLEAR_SCREEN, createDisconnectReporter } from './watch';
+import { workerCommand } from './worker';
 
 type JobAction = {
   readonly request: (api: Api, id: string, callOptions: { readonly signal: AbortSignal }) => Promise<unknown>;
@@ -334,4 +337,7 @@ export const jobCommand = defineCommandGroup('job', 'Enqueue, inspect and manage
   jobCancelCommand,
   jobRetryCommand,
   jobDeleteCommand,
+  queueCommand,
+  scheduleCommand,
+  workerCommand,
 ]);

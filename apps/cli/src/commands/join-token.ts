@@ -1,4 +1,4 @@
-// Implements `quorate cluster join-token`, which manages the tokens that authorize hosts to join the cluster.
+// Implements `quorate host add` and `quorate cluster join-token`. A join token authorizes hosts to join the cluster.
 
 import {
   CreateJoinTokenOutputSchema,
@@ -6,6 +6,7 @@ import {
   RevokeJoinTokenOutputSchema,
 } from '@quorate/core/api/join-tokens';
 import { AppError } from '@quorate/core/errors/app-error';
+import { Option } from 'commander';
 import type { Session } from '../session';
 import { formatCreatedJoinToken, formatJoinTokens } from '../view/join-tokens';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult } from './command';
@@ -14,40 +15,41 @@ import { revokeUndelivered, showSecret } from './show-secret';
 
 type CreateOptions = {
   readonly ttl?: string;
-  readonly maxUses?: string;
+  readonly count?: string;
+  readonly vmsOnly?: boolean;
   readonly name?: string;
   readonly standby?: boolean;
 };
 
-const joinTokenCreateCommand: CommandFactory = (run) =>
-  defineCommand(
-    'create',
-    'Create a join token for a new replica, and print the command to run on the new host. The token is shown only once.',
-    [
-      'quorate cluster join-token create',
-      'quorate cluster join-token create --ttl 15m --max-uses 2 --name "two replicas in rack 4"',
-      'quorate cluster join-token create --output json | jq -r .invitation',
-    ],
-  )
+export const hostAddCommand: CommandFactory = (run) =>
+  defineCommand('add', 'Print the command that adds a new host. It contains a join token, which is shown only once.', [
+    'quorate host add --count 2',
+    'quorate host add --vms-only --ttl 15m --name "rack 4"',
+    'quorate host add --output json | jq -r .invitation',
+  ])
+    .option('--count <n>', 'number of hosts that can join with the command (default: 1)')
+    .option('--vms-only', 'add hosts that run VMs, but are not part of the control plane')
+    .addOption(
+      new Option('--standby', 'add hosts that copy the control plane but do not vote (requires etcd 3.6)').conflicts(
+        'vmsOnly',
+      ),
+    )
     .option('--ttl <duration>', 'lifetime of the token, from 1m to 24h (default: 1h)')
-    .option('--max-uses <n>', 'number of hosts that can join with the token (default: 1)')
     .option('--name <name>', 'description of the token')
-    .option('--standby', 'add hosts as standbys, which replicate all data but do not vote (requires etcd 3.6 or later)')
     .action(
-      run(async (session, options: CreateOptions) => {
-        const { ttl, name, standby } = options;
-        const maxUses = options.maxUses === undefined ? undefined : parseMaxUses(options.maxUses);
-        await createJoinToken(session, { kind: 'cluster', ttl, maxUses, name, standby });
+      run(async (session, { count, vmsOnly, ...request }: CreateOptions) => {
+        const maxUses = count === undefined ? undefined : parseMaxUses(count);
+        await createJoinToken(session, { ...request, kind: vmsOnly ? 'node' : 'cluster', maxUses });
       }),
     );
 
-type TokenRequest = Omit<CreateOptions, 'maxUses'> & {
+type TokenRequest = Omit<CreateOptions, 'count' | 'vmsOnly'> & {
   readonly kind: 'cluster' | 'node';
   readonly maxUses: number | undefined;
 };
 
 /** Creates a join token and prints it. A token that cannot be printed is revoked. */
-export const createJoinToken = async (session: Session, request: TokenRequest): Promise<void> => {
+const createJoinToken = async (session: Session, request: TokenRequest): Promise<void> => {
   const client = await session.connect();
   const revoke = (id: string) =>
     client.request(RevokeJoinTokenOutputSchema, (api, callOptions) =>
@@ -66,7 +68,7 @@ export const createJoinToken = async (session: Session, request: TokenRequest): 
 const parseMaxUses = (text: string): number => {
   if (/^[1-9]\d{0,5}$/.test(text)) return Number(text);
   throw new AppError('INVALID_INPUT', {
-    message: `invalid --max-uses ${JSON.stringify(text)}: must be a positive integer`,
+    message: `invalid --count ${JSON.stringify(text)}: must be a positive integer`,
   });
 };
 
@@ -100,6 +102,6 @@ const joinTokenRevokeCommand: CommandFactory = (run) =>
 /** The `quorate cluster join-token` command group. */
 export const joinTokenCommand = defineCommandGroup(
   'join-token',
-  'Manage join tokens, which authorize new hosts to join the cluster.',
-  [joinTokenCreateCommand, joinTokenListCommand, joinTokenRevokeCommand],
+  'List and revoke join tokens. To create one, run "quorate host add".',
+  [joinTokenListCommand, joinTokenRevokeCommand],
 );

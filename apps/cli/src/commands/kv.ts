@@ -20,6 +20,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatBytes } from '../view/format';
 import { formatNextPageHint, formatTable } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
@@ -189,18 +190,18 @@ const toChanges = (
 
 const watchCommand: CommandFactory = (run) =>
   defineCommand(
-    'watch',
+    '--watch',
     'Print a key and stream its changes until interrupted. Fails over to another replica without missing changes.',
     [
-      'quorate kv watch db/main/master',
-      `quorate kv watch db/ --prefix --json | jq --unbuffered -r 'select(.kind == "put") | .entry.value'`,
+      'quorate kv get --watch db/main/master',
+      `quorate kv get --watch db/ --prefix --json | jq --unbuffered -r 'select(.kind == "put") | .entry.value'`,
     ],
   )
     .argument(...KEY_ARGUMENT)
     .option('--prefix', 'watch all keys that start with <key>')
     .action(
       run(async (session, { prefix }: { prefix?: boolean }, [key = '']) => {
-        const input = validateInput(WatchKvInputSchema, prefix ? { prefix: key } : { key }, 'kv watch');
+        const input = validateInput(WatchKvInputSchema, prefix ? { prefix: key } : { key }, 'kv get --watch');
         const client = await session.connect();
         const printedVersions = new Map<string, number>();
         for await (const message of client.follow(
@@ -224,5 +225,5 @@ const watchCommand: CommandFactory = (run) =>
 export const kvCommand = defineCommandGroup(
   'kv',
   'Read, write and watch keys in the replicated key-value store, which holds data for your applications.',
-  [getCommand, putCommand, deleteCommand, listCommand, watchCommand],
+  [withForms(getCommand, [watchCommand]), putCommand, deleteCommand, listCommand],
 );

@@ -1,10 +1,12 @@
-// Implements the `label` subcommand and the label options that all kinds of resources share.
+// Implements `quorate vm label` and the label options that all kinds of resources share.
 
 import type { ResourceKind } from '@quorate/core/api/resources';
+import { vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { LabelKeySchema, type Labels, LabelValueSchema } from '@quorate/core/resources/metadata';
+import type { Command } from 'commander';
 import { getRouter } from '../client';
-import { getKindWord } from '../usage/tree';
+import type { Session } from '../session';
 import { formatLabels } from '../view/labels';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
 
@@ -50,36 +52,76 @@ export const applyLabelChanges = (labels: Labels, changes: readonly string[] = [
   return Object.fromEntries([...merged].filter((label): label is [string, string] => label[1] !== null));
 };
 
-type LabelOptions = { readonly description?: string; readonly resourceVersion?: string };
+type LabelOptions = {
+  readonly label?: readonly string[];
+  readonly description?: string;
+  readonly resourceVersion?: string;
+};
 
-/** Defines `quorate KIND label`. */
-export const defineLabelCommand =
-  (kind: ResourceKind, helpText: string): CommandFactory =>
+const DESCRIPTION_OPTION = ['--description <text>', 'new description; an empty text removes the description'] as const;
+const VERSION_OPTION = [
+  '--resource-version <version>',
+  'change labels or the description only if the resource still has this metadata.resourceVersion',
+] as const;
+
+/** Validates a change of labels or the description, and returns a function that applies it and prints the result. */
+const prepareLabelChange = (kind: ResourceKind, name: string, options: LabelOptions) => {
+  const { label = [], description, resourceVersion } = options;
+  if (label.length === 0 && description === undefined)
+    throw new AppError('INVALID_INPUT', {
+      message: 'no change was specified',
+      hint: 'Specify KEY=VALUE to set a label, KEY- to remove a label, or --description.',
+    });
+  const request = { name, labels: Object.fromEntries(label.map(parseLabelChange)), description, resourceVersion };
+  const input = validateInput(kind.setMetadataSchema, request, kind.noun);
+  return async (session: Session): Promise<void> => {
+    const resource = await (await session.connect()).request(kind.resourceSchema, (api, callOptions) =>
+      getRouter(api, kind).setMetadata.mutate(input, callOptions),
+    );
+    const result = formatLabels(resource.metadata.labels) || 'none';
+    printResult(session, resource, () => `Updated ${kind.noun} ${name}. Labels: ${result}\n`);
+  };
+};
+
+export const vmLabelCommand: CommandFactory = (run) =>
+  defineCommand('label', 'Change the labels or the description of VMs.', [
+    'quorate vm label web1 web2 env=prod team=web',
+    'quorate vm label web1 team- --description "Used by the shop"',
+  ])
+    .argument('<vm>', 'name of the VM')
+    .argument('[labels...]', 'KEY=VALUE sets a label, and KEY- removes a label')
+    .option(...DESCRIPTION_OPTION)
+    .option(...VERSION_OPTION)
+    .action(
+      run((session, options: LabelOptions, [name = '', ...label]) =>
+        prepareLabelChange(vmKind, name, { ...options, label })(session),
+      ),
+    );
+
+/** Adds `--label` and `--description` to the `set` command of a kind. They are applied after the other options. */
+export const withLabelOptions =
+  (kind: ResourceKind, createSetCommand: CommandFactory): CommandFactory =>
   (run) => {
-    const { noun, command, example } = kind;
-    return defineCommand('label', helpText, [
-      `quorate ${command} label ${example.name} env=prod team=web`,
-      `quorate ${command} label ${example.name} team- --description "Used by the shop"`,
-    ])
-      .argument(`<${getKindWord(kind)}>`, `name of the ${noun}`)
-      .argument('[labels...]', 'KEY=VALUE sets a label, and KEY- removes a label')
-      .option('--description <text>', 'new description; an empty text removes the description')
-      .option('--resource-version <version>', 'fail unless the resource still has this metadata.resourceVersion')
-      .action(
-        run(async (session, { description, resourceVersion }: LabelOptions, [name = '', ...changes]) => {
-          if (changes.length === 0 && description === undefined)
+    const command: Command = createSetCommand((setSpec) =>
+      run(async (session, all: LabelOptions, args) => {
+        const { label, description, resourceVersion, ...specOptions } = all;
+        const options = specOptions as Parameters<typeof setSpec>[1];
+        if ((label ?? description ?? resourceVersion) === undefined) return setSpec(session, options, args);
+        const changeLabels = prepareLabelChange(kind, args[0] ?? '', all);
+        const isSpecified = (key: string) => key !== 'yes' && command.getOptionValueSource(key) === 'cli';
+        if (Object.keys(specOptions).some(isSpecified)) {
+          if (resourceVersion !== undefined)
             throw new AppError('INVALID_INPUT', {
-              message: 'no change was specified',
-              hint: 'Specify KEY=VALUE to set a label, KEY- to remove a label, or --description.',
+              message: '--resource-version can be combined only with --label and --description',
             });
-          const labels = Object.fromEntries(changes.map(parseLabelChange));
-          const request = { name, labels, description, resourceVersion };
-          const input = validateInput(kind.setMetadataSchema, request, `${command} label`);
-          const resource = await (await session.connect()).request(kind.resourceSchema, (api, callOptions) =>
-            getRouter(api, kind).setMetadata.mutate(input, callOptions),
-          );
-          const result = formatLabels(resource.metadata.labels) || 'none';
-          printResult(session, resource, () => `Updated ${noun} ${name}. Labels: ${result}\n`);
-        }),
-      );
+          // The second response includes both changes, so JSON and YAML output omit the first.
+          const terminal = session.isJson ? { ...session.terminal, out: () => undefined } : session.terminal;
+          await setSpec({ ...session, terminal }, options, args);
+        }
+        await changeLabels(session);
+      }),
+    );
+    command.option('--label <key=value...>', 'labels to set, or KEY- to remove a label');
+    if (!command.options.some(({ long }) => long === '--description')) command.option(...DESCRIPTION_OPTION);
+    return command.option(...VERSION_OPTION);
   };

@@ -3,13 +3,14 @@
 import { TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
 import { LeadershipPreviewSchema } from '@quorate/core/cluster/reports';
 import { AppError } from '@quorate/core/errors/app-error';
+import { withForms } from '../usage/forms';
 import { formatLeadership, formatLeadershipTransfer } from '../view/leadership';
 import { type CommandFactory, confirm, defineCommand, findMember, printResult } from './command';
-import { defineShowCommand, WATCH_OPTION } from './declared-commands';
+import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
 
-const leaderShowCommand = defineShowCommand({
-  description: 'Show the current etcd leader and the voters that could take over. This is the default subcommand.',
-  examples: ['quorate cluster leader show', `quorate cluster leader --json | jq -r '.leader.name'`],
+const leaderShowCommand = defineQueryCommand('leader')({
+  description: 'Show the current etcd leader and the voters that could take over.',
+  examples: ['quorate cluster leader', `quorate cluster leader --json | jq -r '.leader.name'`],
   options: [WATCH_OPTION],
   output: LeadershipPreviewSchema,
   call: (api, _input, callOptions) => api.cluster.previewLeadership.query({}, callOptions),
@@ -17,10 +18,10 @@ const leaderShowCommand = defineShowCommand({
 });
 
 const leaderTransferCommand: CommandFactory = (run) =>
-  defineCommand('transfer', 'Transfer etcd leadership to another voter without waiting for an election timeout.', [
-    'quorate cluster leader transfer                  # choose the new leader automatically',
-    'quorate cluster leader transfer quorate-1 --yes',
-    `quorate cluster leader transfer --yes --json     # before maintenance on the leader's host`,
+  defineCommand('--transfer', 'Transfer etcd leadership to another voter without waiting for an election timeout.', [
+    'quorate cluster leader --transfer                  # choose the new leader automatically',
+    'quorate cluster leader --transfer quorate-1 --yes',
+    `quorate cluster leader --transfer --yes --json     # before maintenance on the leader's host`,
   ])
     .argument('[member]', 'ID or name of the new leader (default: the most up-to-date voter)')
     .option('--yes', 'skip the confirmation prompt')
@@ -59,8 +60,4 @@ const leaderTransferCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The `quorate cluster leader` command group. */
-export const leaderCommand: CommandFactory = (run) =>
-  defineCommand('leader', 'Show or transfer etcd leadership.')
-    .addCommand(leaderShowCommand(run), { isDefault: true })
-    .addCommand(leaderTransferCommand(run));
+export const leaderCommand = withForms(leaderShowCommand, [leaderTransferCommand]);

@@ -1,4 +1,4 @@
-// Implements `quorate load-balancer`, which manages TCP load balancers in overlay networks.
+// Implements `quorate network load-balancer`, which manages TCP load balancers in overlay networks.
 
 import {
   countBackends,
@@ -14,6 +14,7 @@ import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
 import { ENFORCED_COLUMN, formatEnforcement } from '../view/security-groups';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, parseWholeNumber, printResult } from './command';
+import { withLabelOptions } from './labels';
 import { defineResourceCommand } from './resource-commands';
 import { createResource, editResource } from './resource-requests';
 
@@ -149,15 +150,15 @@ const buildSpec = (options: SpecOptions, current: Partial<LoadBalancerSpec> = {}
 const createCommand: CommandFactory = (run) =>
   withSpecOptions(
     defineCommand('create', 'Create a TCP load balancer for the VMs that match a label selector.', [
-      'quorate load-balancer create shop --selector app=web --port 80',
-      'quorate load-balancer create shop --selector app=web --port 80 --publish 30080 --allow-from 192.0.2.0/24',
+      'quorate network load-balancer create shop --selector app=web --port 80',
+      'quorate network load-balancer create shop --selector app=web --port 80 --publish 30080 --allow-from 192.0.2.0/24',
     ]),
   ).action(
     run(async (session, options: SpecOptions, [name = '']) => {
       if (options.selector === undefined || options.port === undefined)
         throw new AppError('INVALID_INPUT', {
-          message: 'load-balancer create requires --selector and --port',
-          hint: `For example, run "quorate load-balancer create ${name} --selector app=web --port 80".`,
+          message: 'network load-balancer create requires --selector and --port',
+          hint: `For example, run "quorate network load-balancer create ${name} --selector app=web --port 80".`,
         });
       const metadata = { name, description: options.description };
       const balancer = await createResource(session, loadBalancerKind, { metadata, spec: buildSpec(options) });
@@ -168,16 +169,16 @@ const createCommand: CommandFactory = (run) =>
 const setCommand: CommandFactory = (run) =>
   withSpecOptions(
     defineCommand('set', 'Change a load balancer. Settings that you do not specify are kept.', [
-      'quorate load-balancer set shop --check-path /healthz',
-      'quorate load-balancer set db --check-path /primary --check-port 8008 --check-tls on --close-connections on',
-      'quorate load-balancer set shop --publish none',
+      'quorate network load-balancer set shop --check-path /healthz',
+      'quorate network load-balancer set db --check-path /primary --check-port 8008 --check-tls on --close-connections on',
+      'quorate network load-balancer set shop --publish none',
     ]),
   ).action(
     run(async (session, options: SpecOptions, [name = '']) => {
       if (options.allowFrom === undefined && TEXT_OPTIONS.every((option) => options[option] === undefined))
         throw new AppError('INVALID_INPUT', {
-          message: 'load-balancer set requires at least one setting',
-          hint: 'Run "quorate load-balancer set --help" to list the settings.',
+          message: 'network load-balancer set requires at least one setting',
+          hint: 'Run "quorate network load-balancer set --help" to list the settings.',
         });
       const balancer = await editResource(session, { kind: loadBalancerKind, name }, ({ spec }) => ({
         metadata: { description: options.description },
@@ -191,7 +192,7 @@ export const loadBalancerCommand = defineResourceCommand(loadBalancerKind, {
   description: 'Manage TCP load balancers for VMs.',
   formatList: (balancers, { terminal }) =>
     balancers.length === 0
-      ? 'No load balancers. Create one with "quorate load-balancer create".\n'
+      ? 'No load balancers. Create one with "quorate network load-balancer create".\n'
       : formatTable(COLUMNS, balancers, terminal),
   formatDetails: formatLoadBalancer,
   show: { description: 'Show a load balancer and the health of its backends.' },
@@ -202,5 +203,6 @@ export const loadBalancerCommand = defineResourceCommand(loadBalancerKind, {
       action: `delete load balancer ${name}`,
     }),
   },
-  subcommands: (derived) => Object.values({ ...derived, create: createCommand, set: setCommand }),
+  subcommands: (derived) =>
+    Object.values({ ...derived, create: createCommand, set: withLabelOptions(loadBalancerKind, setCommand) }),
 });

@@ -1,4 +1,4 @@
-// Implements `quorate export`, `quorate schema`, and `-o yaml` for the kinds of manifests that are not resources.
+// Implements `quorate export`, `quorate export --schema`, and `-o yaml` for the kinds of manifests that are not resources.
 
 import { MANIFEST_KINDS, type ManifestKind } from '@quorate/core/api/manifest-kinds';
 import {
@@ -13,25 +13,28 @@ import type { Command } from 'commander';
 import type { z } from 'zod';
 import { getOutputFormat, serialize } from '../output';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { commandPath } from '../usage/tree';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import { inventoryCommand } from './inventory';
 import { SELECTOR_OPTION, type SelectorOptions } from './labels';
 
 type ExportInput = z.input<typeof ExportManifestInputSchema>;
 
-/** The command groups of the kinds that are not resources, whose API responses are therefore not manifests. */
-const SETTING_NOUNS: Readonly<Record<Exclude<ManifestKind, KnownKind['kind']>, string>> = {
-  ImageCatalog: 'image catalog',
-  SSHKey: 'ssh-key',
-  AlertChannel: 'alert channel',
-  AcmeCertificate: 'certificate acme',
-  Schedule: 'schedule',
+/** The commands that print the kinds that are not resources, whose API responses are therefore not manifests. */
+const SETTING_COMMANDS: Readonly<Record<Exclude<ManifestKind, KnownKind['kind']>, readonly string[]>> = {
+  ImageCatalog: ['image catalog list'],
+  SSHKey: ['account ssh-key list'],
+  AlertChannel: ['alert channel list'],
+  AcmeCertificate: ['cluster certificate show --acme'],
+  Schedule: ['job schedule list', 'job schedule show'],
+  ClusterSettings: ['settings list'],
+};
+/** The names of kinds that `export` accepts besides the kinds themselves. */
+const SHORT_NAMES: Readonly<Partial<Record<ManifestKind, string>>> = {
+  ...Object.fromEntries(Object.values(RESOURCE_KINDS).map(({ kind, plural }) => [kind, plural])),
   ClusterSettings: 'settings',
 };
-const NOUNS = {
-  ...Object.fromEntries(Object.values(RESOURCE_KINDS).map(({ kind, command }) => [kind, command])),
-  ...SETTING_NOUNS,
-} as Readonly<Record<ManifestKind, string>>;
 
 /** Fetches the manifests of the matching resources. */
 export const exportDocuments = async (session: Session, input: ExportInput): Promise<ManifestDocument[]> => {
@@ -50,17 +53,17 @@ const printManifests = async (session: Session, input: ExportInput): Promise<voi
 };
 
 /**
- * Returns the action that replaces `show` and `list` of a kind in `SETTING_NOUNS` when the output format is YAML, or
+ * Returns the action that replaces one of `SETTING_COMMANDS` when the output format is YAML, or
  * null for any other command.
  *
  * @throws AppError `INVALID_INPUT` if the command line has an option that an export does not support.
  */
 export const findManifestAction = (command: Command): ((session: Session) => Promise<void>) | null => {
-  if (!['show', 'list'].includes(command.name())) return null;
-  const noun = commandPath(command).slice(1, -1).join(' ');
-  const kind = MANIFEST_KINDS.find((candidate) => candidate in SETTING_NOUNS && NOUNS[candidate] === noun);
-  // `settings show` describes one replica, not the cluster settings.
-  if (kind === undefined || (kind === 'ClusterSettings' && command.name() === 'show')) return null;
+  const path = commandPath(command).slice(1).join(' ');
+  const kind = Object.entries(SETTING_COMMANDS).find(([, paths]) => paths.includes(path))?.[0] as
+    | ManifestKind
+    | undefined;
+  if (kind === undefined) return null;
   const unsupported = command.options
     .filter((option) => command.getOptionValueSource(option.attributeName()) === 'cli')
     .find(({ long }) => long !== '--all');
@@ -72,22 +75,28 @@ export const findManifestAction = (command: Command): ((session: Session) => Pro
   return (session) => printManifests(session, { kinds: [kind], name: command.args[0] });
 };
 
-/** Defines `show` for a kind whose only detailed view is its manifest. `subject` is a phrase such as "an SSH key". */
-export const defineShowManifestCommand =
-  (kind: ManifestKind, subject: string, exampleName: string): CommandFactory =>
+/** Lets the `list` command of a kind whose only detailed view is its manifest take a name. */
+export const withManifestByName =
+  (kind: ManifestKind, createList: CommandFactory): CommandFactory =>
   (run) =>
-    defineCommand('show', `Show ${subject} as a manifest.`, [`quorate ${NOUNS[kind]} show ${exampleName}`])
-      .argument('<name>', `name of ${subject}`)
-      .action(run((session, _options, [name]) => printManifests(session, { kinds: [kind], name })));
+    createList((list) =>
+      run((session, options: Parameters<typeof list>[1], [name]) =>
+        name === undefined ? list(session, options, []) : printManifests(session, { kinds: [kind], name }),
+      ),
+    )
+      .alias('show')
+      .argument('[name]', 'print only this one, as a manifest');
 
-/** Accepts a kind in any case, or its command group, also in the plural: `StoragePool`, `storage-pool` or `pools`. */
+/** Accepts a kind in any case, or its short name, also in the plural: `StoragePool`, `storage-pool` or `pools`. */
 const parseKind = (text: string): ManifestKind => {
   const normalize = (word: string) =>
     word
       .toLowerCase()
       .replace(/ies$/, 'y')
       .replaceAll(/[ -]|s$/g, '');
-  const kind = MANIFEST_KINDS.find((known) => [known, NOUNS[known]].map(normalize).includes(normalize(text)));
+  const kind = MANIFEST_KINDS.find((known) =>
+    [known, SHORT_NAMES[known] ?? known].map(normalize).includes(normalize(text)),
+  );
   if (kind !== undefined) return kind;
   throw new AppError('INVALID_INPUT', {
     message: `unknown kind ${JSON.stringify(text)}`,
@@ -95,7 +104,7 @@ const parseKind = (text: string): ManifestKind => {
   });
 };
 
-export const exportCommand: CommandFactory = (run) =>
+const exportManifestsCommand: CommandFactory = (run) =>
   defineCommand('export', 'Print existing resources as YAML manifests, without their secrets.', [
     'quorate export > cluster.yaml',
     'quorate export vm,load-balancer --selector app=shop',
@@ -111,13 +120,15 @@ export const exportCommand: CommandFactory = (run) =>
       ),
     );
 
-/** The `quorate schema` command, which requires no cluster. */
-export const schemaCommand: CommandFactory = (run) =>
-  defineCommand('schema', 'Print the JSON Schema of manifests, for completion and validation in editors.', [
-    'quorate schema > manifest.schema.json',
+/** The `quorate export --schema` command, which requires no cluster. */
+const schemaCommand: CommandFactory = (run) =>
+  defineCommand('--schema', 'Print the JSON Schema of manifests, for completion and validation in editors.', [
+    'quorate export --schema > manifest.schema.json',
   ]).action(
     run(async (session) => {
       const schema = createManifestJsonSchema();
       printResult(session, schema, () => `${JSON.stringify(schema, null, 2)}\n`);
     }),
   );
+
+export const exportCommand = withForms(exportManifestsCommand, [schemaCommand, inventoryCommand]);

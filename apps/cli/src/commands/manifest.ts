@@ -1,4 +1,4 @@
-// Implements `quorate apply`, `quorate diff` and `quorate delete`. Each command first asks a replica for a plan.
+// Implements `quorate apply`, `quorate apply --diff` and `quorate delete`. Each command first asks a replica for a plan.
 
 import {
   MANIFEST_BODY_MAX_BYTES,
@@ -27,6 +27,7 @@ import { createTooLargeError, readManifestFiles, readSecrets } from '../manifest
 import { parseManifests } from '../manifests/parse';
 import { ManifestError } from '../manifests/problems';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { count } from '../view/format';
 import { formatPlan, formatRestartNotice } from '../view/manifests';
 import { type CommandFactory, confirm, defineCommand, ExitStatus, printResult, validateInput } from './command';
@@ -60,7 +61,7 @@ const withRunOptions = (command: Command): Command =>
     .option('--timeout <duration>', 'stop requesting changes and waiting for them after this time', '30m')
     .option(...YES_OPTION);
 
-export const applyCommand: CommandFactory = (run) =>
+const applyFilesCommand: CommandFactory = (run) =>
   withRunOptions(
     withPlanOptions(
       defineFileCommand('apply', 'Create and update resources from YAML manifests.', [
@@ -73,11 +74,11 @@ export const applyCommand: CommandFactory = (run) =>
     .option('--allow-data-loss', 'allow changes that destroy VMs, disks, images or backups')
     .action(run(applyManifests));
 
-export const diffCommand: CommandFactory = (run) =>
+const diffCommand: CommandFactory = (run) =>
   withPlanOptions(
-    defineFileCommand('diff', 'Show what "quorate apply" would change. Exit with status 1 if there are changes.', [
-      'quorate diff -f shop.yaml',
-      'quorate diff -f manifests/ --set shop --prune -o json',
+    defineFileCommand('--diff', 'Show what "quorate apply" would change. Exit with status 1 if there are changes.', [
+      'quorate apply --diff -f shop.yaml',
+      'quorate apply --diff -f manifests/ --set shop --prune -o json',
     ]),
   ).action(
     run(async (session, options: PlanOptions) => {
@@ -233,3 +234,5 @@ const formatResult = ({ state, resources }: ApplyResult): string => {
       : 'All changes are requested. To follow the unfinished changes, run the command again with --wait.';
   return `${summary}\n${formatRestartNotice(resources)}`;
 };
+
+export const applyCommand = withForms(applyFilesCommand, [diffCommand]);

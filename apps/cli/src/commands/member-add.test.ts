@@ -1,4 +1,4 @@
-// Tests `quorate cluster member add` against a real admin socket that is backed by a fake adoption service.
+// Tests `quorate host add` against a real admin socket that is backed by a fake adoption service.
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -102,7 +102,7 @@ const runMemberAdd = (args: readonly string[], options?: CommandOptions) =>
     options,
   );
 
-describe('quorate cluster member add', () => {
+describe('quorate host add', () => {
   it('runs the preflight checks, prompts, starts the join and prints each change until the host is a voter', async () => {
     const requests = await startFakeReplica({ states: [{ phase: 'joining' }, { phase: 'promoted' }] });
     const { status, out, err, questions } = await runMemberAdd(['--name', 'n4'], { answer: 'n4' });

@@ -99,12 +99,15 @@ export const memberSetCommand: CommandFactory = (run) =>
       ),
     );
 
-/** `quorate cluster member demote`: turns a voter into a standby. */
+/** `quorate cluster member set --standby`: turns a voter into a standby. */
 export const memberDemoteCommand: CommandFactory = (run) =>
   defineCommand(
-    'demote',
+    '--standby',
     'Demote a voter to a non-voting standby, and wait until the standby is ready. The quorated process keeps running.',
-    ['quorate cluster member demote quorate-3', 'quorate cluster member demote quorate-3 --yes --no-wait'],
+    [
+      'quorate cluster member set --standby quorate-3',
+      'quorate cluster member set --standby quorate-3 --yes --no-wait',
+    ],
   )
     .argument('<member>', MEMBER_HELP)
     .option('--force', 'demote the voter even if this reduces failure tolerance to an unsafe level')
@@ -162,7 +165,7 @@ export const memberDemoteCommand: CommandFactory = (run) =>
 export const memberDrainCommand: CommandFactory = (run) =>
   defineCommand(
     'drain',
-    'Put a replica in maintenance mode for a limited time. Moves leadership and jobs to other replicas and suppresses warnings about the replica. To migrate the VMs of its host, use "quorate node drain".',
+    'Put a replica in maintenance mode for a limited time. Moves leadership and jobs to other replicas and suppresses warnings about the replica. To migrate the VMs of its host, use "quorate host maintenance --vms-only".',
     [
       'quorate cluster member drain quorate-2 --for 2h --reason "new disk"',
       'quorate cluster member drain quorate-2 --json',
@@ -201,9 +204,9 @@ export const memberDrainCommand: CommandFactory = (run) =>
       }),
     );
 
-/** `quorate cluster member uncordon`: takes a replica out of maintenance mode. */
+/** `quorate cluster member drain --end`: takes a replica out of maintenance mode. */
 export const memberUncordonCommand: CommandFactory = (run) =>
-  defineCommand('uncordon', 'Take a replica out of maintenance mode.', ['quorate cluster member uncordon quorate-2'])
+  defineCommand('--end', 'Take a replica out of maintenance mode.', ['quorate cluster member drain --end quorate-2'])
     .argument('<member>', MEMBER_HELP)
     .action(
       run(async (session, _options, [idOrName]) => {
@@ -315,12 +318,12 @@ const runSafetyCheck = async (session: Session, wait: string, read: () => Promis
   assertSafe(safety);
 };
 
-/** `quorate cluster failover-safe`: checks whether another voter could take over from the leader. */
+/** `quorate cluster check --failover`: checks whether another voter could take over from the leader. */
 export const failoverSafeCommand: CommandFactory = (run) =>
   defineCommand(
-    'failover-safe',
+    '--failover',
     'Check whether another voter could take over without data loss if the leader failed now. Exits with status 0 if failover is safe, or 75 if not.',
-    ['quorate cluster failover-safe', 'quorate cluster failover-safe --wait 5s --json'],
+    ['quorate cluster check --failover', 'quorate cluster check --failover --wait 5s --json'],
   )
     .option(...WAIT_OPTION)
     .action(
@@ -332,14 +335,14 @@ export const failoverSafeCommand: CommandFactory = (run) =>
       }),
     );
 
-/** `quorate cluster reboot-safe`: checks that the reboot of a replica's host keeps the quorum and stops no VM. */
+/** `quorate cluster check --reboot`: checks that the reboot of a replica's host keeps the quorum and stops no VM. */
 export const rebootSafeCommand: CommandFactory = (run) =>
   defineCommand(
-    'reboot-safe',
+    '--reboot',
     "Check whether a replica's host can be rebooted without losing quorum and without stopping a VM. Exits with status 0 if it is safe, or 75 if not.",
     [
-      'quorate cluster reboot-safe quorate-2',
-      'quorate cluster reboot-safe --wait 10m           # check the replica on this host',
+      'quorate cluster check --reboot quorate-2',
+      'quorate cluster check --reboot --wait 10m           # check the replica on this host',
     ],
   )
     .argument('[member]', `${MEMBER_HELP} (default: the connected replica)`)

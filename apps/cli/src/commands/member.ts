@@ -21,6 +21,7 @@ import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Command } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatAdoptState } from '../view/adopt';
 import { count } from '../view/format';
 import { formatMemberActions } from '../view/member-actions';
@@ -42,12 +43,13 @@ import {
   memberSetCommand,
   memberUncordonCommand,
 } from './member-maintenance';
+import { rejoinCommand } from './rejoin';
 import { watchStatus } from './watch';
 
 const memberActionsCommand: CommandFactory = (run) =>
-  defineCommand('actions', 'Show which operations are currently allowed on a member, and why the others are not.', [
-    'quorate cluster member actions quorate-2',
-    `quorate cluster member actions quorate-2 --json | jq '.actions.remove'`,
+  defineCommand('--actions', 'Show which operations are currently allowed on a member, and why the others are not.', [
+    'quorate cluster member list --actions quorate-2',
+    `quorate cluster member list --actions quorate-2 --json | jq '.actions.remove'`,
   ])
     .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
     .action(
@@ -76,8 +78,8 @@ const JOIN_TIMEOUT_MS = 30 * 60_000;
 /** How long status requests may keep failing before the command gives up. */
 const UNRESPONSIVE_TIMEOUT_MS = 60_000;
 
-const memberAddCommand: CommandFactory = (run) =>
-  new Command('add')
+export const memberAddCommand: CommandFactory = (run) =>
+  new Command('--url')
     .description(
       'Add a newly installed host to this cluster, and wait until the host becomes a voter. The host must be running quorated.',
     )
@@ -102,8 +104,8 @@ const memberAddCommand: CommandFactory = (run) =>
       'after',
       `
 Examples:
-  quorate cluster member add --url https://10.0.0.12:8080 --credential-file host-secret --host-ca-fingerprint sha256:…
-  quorate cluster member add --url https://10.0.0.12:8080 --credential-file host-secret --host-ca-fingerprint sha256:… --check-only
+  quorate host add --url https://10.0.0.12:8080 --credential-file host-secret --host-ca-fingerprint sha256:…
+  quorate host add --url https://10.0.0.12:8080 --credential-file host-secret --host-ca-fingerprint sha256:… --check-only
 
 The credential is sent only to the new host, after its CA fingerprint has been verified.
 If the join fails, the host keeps running with its previous data.`,
@@ -222,9 +224,12 @@ const toMemberList = ({ members, quorum }: ClusterStatus) => ({ members, quorum 
 
 const memberPromoteCommand: CommandFactory = (run) =>
   defineCommand(
-    'promote',
+    '--voter',
     'Promote a standby to a voter, or promote a caught-up learner without waiting for automatic promotion.',
-    ['quorate cluster member promote quorate-2', 'quorate cluster member promote 8e9e05c52164694d --yes --json'],
+    [
+      'quorate cluster member set --voter quorate-2',
+      'quorate cluster member set --voter 8e9e05c52164694d --yes --json',
+    ],
   )
     .argument('<member>', 'member ID or name, as shown by "quorate cluster member list"')
     .option('--yes', 'skip the confirmation prompt')
@@ -348,7 +353,7 @@ const memberRemoveCommand: CommandFactory = (run) =>
 
 const describeRevokedCertificates = (certificates: number | null): string => {
   if (certificates === 0)
-    return 'No certificates were on record for this member, so its certificates remain valid until they expire or you rotate the CA ("quorate ca rotate").';
+    return 'No certificates were on record for this member, so its certificates remain valid until they expire or you rotate the CA ("quorate cluster rotate --ca").';
   return certificates === null
     ? "The member's certificates will be revoked when another replica detects the removal."
     : `Revoked ${count(certificates, 'certificate')}.`;
@@ -371,15 +376,11 @@ const assertRemovalAllowed = ({ verdict, consequences, member }: RemovalPreview,
 
 /** The `quorate cluster member` command group. */
 export const memberCommand = defineCommandGroup('member', 'Manage the etcd members of the cluster.', [
-  memberListCommand,
-  memberAddCommand,
-  memberActionsCommand,
-  memberSetCommand,
-  memberDrainCommand,
-  memberUncordonCommand,
+  withForms(memberListCommand, [memberActionsCommand]),
+  withForms(memberSetCommand, [memberPromoteCommand, memberDemoteCommand]),
+  withForms(memberDrainCommand, [memberUncordonCommand]),
   memberRestartCommand,
-  memberPromoteCommand,
-  memberDemoteCommand,
   memberRemoveCommand,
   memberRebuildCommand,
+  rejoinCommand,
 ]);

@@ -1,4 +1,4 @@
-// Implements `quorate metrics`, which shows the metrics history of all replicas.
+// Implements `quorate host history --all`, which shows the metrics history of all replicas.
 
 import { TrendsOutputSchema } from '@quorate/core/api/diagnostics';
 import { HistoryRangeSchema } from '@quorate/core/api/history';
@@ -17,7 +17,7 @@ type MetricsOptions = {
 };
 
 export const metricsCommand: CommandFactory = (run) =>
-  new Command('metrics')
+  new Command('--all')
     .description('Show the metrics history of all replicas and their hosts.')
     .option('--span <span>', `time range to show, up to ${HISTORY_DAYS}d`, '1h')
     .option('--until <time>', 'end of the time range, such as 2026-11-21T14:00Z')
@@ -27,9 +27,9 @@ export const metricsCommand: CommandFactory = (run) =>
       'after',
       `
 Examples:
-  quorate metrics
-  quorate metrics --span 24h --points 120
-  quorate metrics --json | jq '.replicas[0].metrics'`,
+  quorate host history --all
+  quorate host history --all --span 24h --points 120
+  quorate host history --all --json | jq '.replicas[0].metrics'`,
     )
     .action(
       run(async (session, { span, until, points, watch }: MetricsOptions) => {

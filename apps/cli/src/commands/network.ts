@@ -5,15 +5,20 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { NO_RULES } from '@quorate/core/networks/network-rules';
 import { formatForward } from '@quorate/core/vms/forward';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
 import { ENFORCED_COLUMN, formatEnforcement } from '../view/security-groups';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, parseWholeNumber, printResult } from './command';
 import { defineQueryCommand } from './declared-commands';
+import { connectLanCommand } from './host-network';
+import { withLabelOptions } from './labels';
+import { loadBalancerCommand } from './load-balancer';
 import { networkExplainCommand } from './network-explain';
 import { networkSetCommand, parseAddressRange } from './network-set';
 import { defineResourceCommand } from './resource-commands';
 import { createResource, updateResource } from './resource-requests';
+import { securityGroupCommand } from './security-group';
 
 const NAME_ARGUMENT = ['<network>', 'name of the network'] as const;
 
@@ -118,10 +123,10 @@ const readTopologyText = async (session: Session, { name }: { readonly name: str
   return formatTopology(topology, session);
 };
 
-const topologyCommand = defineQueryCommand('topology')({
+const topologyCommand = defineQueryCommand('--topology')({
   description:
     'Show a network with its VMs, load balancers and nodes, all of which are also in the JSON or YAML output.',
-  examples: ['quorate network topology default -o json | jq .nodes'],
+  examples: ['quorate network show --topology default -o json | jq .nodes'],
   argument: NAME_ARGUMENT,
   nameSchema: networkKind.namedSchema,
   output: NetworkTopologySchema,
@@ -186,7 +191,7 @@ const createCommand: CommandFactory = (run) =>
       ),
     );
 
-type RulesOptions = { readonly allow?: string[]; readonly deny?: string[]; readonly clear?: boolean };
+type RulesOptions = { readonly allow?: string[]; readonly deny?: string[]; readonly clearRules?: boolean };
 
 const addDestinations = (text: string, earlier: readonly string[] = []): string[] => [
   ...earlier,
@@ -195,28 +200,29 @@ const addDestinations = (text: string, earlier: readonly string[] = []): string[
 
 const setRulesCommand: CommandFactory = (run) =>
   defineCommand(
-    'set-rules',
+    '--allow',
     'Replace all allow and deny rules of an overlay network. The new rules also apply to running VMs.',
     [
-      'quorate network set-rules default --allow api',
-      'quorate network set-rules backstage --deny 192.168.0.0/16 --allow 192.168.7.5:5432',
-      'quorate network set-rules default --clear',
+      'quorate network set default --allow api',
+      'quorate network set backstage --deny 192.168.0.0/16 --allow 192.168.7.5:5432',
+      'quorate network set default --clear-rules',
     ],
   )
     .argument(...NAME_ARGUMENT)
+    .aliases(['--deny', '--clear-rules'])
     .option(
       '--allow <destination>',
       'allow traffic to "api", "object-store" or ADDRESS[/PREFIX][:PORT[-PORT]]; can be repeated',
       addDestinations,
     )
     .option('--deny <destination>', 'block traffic to ADDRESS[/PREFIX][:PORT[-PORT]]; can be repeated', addDestinations)
-    .option('--clear', 'remove all rules; management ports and the object store stay blocked')
+    .option('--clear-rules', 'remove all rules; management ports and the object store stay blocked')
     .action(
-      run(async (session, { allow = [], deny = [], clear = false }: RulesOptions, [name = '']) => {
+      run(async (session, { allow = [], deny = [], clearRules = false }: RulesOptions, [name = '']) => {
         const hasRules = allow.length + deny.length > 0;
-        if (clear === hasRules)
+        if (clearRules === hasRules)
           throw new AppError('INVALID_INPUT', {
-            message: 'network set-rules requires either rules (--allow, --deny) or --clear',
+            message: 'specify either rules (--allow, --deny) or --clear-rules',
           });
         const network = await updateResource(session, networkKind, { name, spec: { rules: { allow, deny } } });
         printResult(session, network, () => formatNetwork(network, session));
@@ -224,14 +230,14 @@ const setRulesCommand: CommandFactory = (run) =>
     );
 
 export const networkCommand = defineResourceCommand(networkKind, {
-  description: 'Manage VM networks.',
+  description: 'Manage networks, security groups and load balancers.',
   requiresAdmin: true,
   formatList: (networks, { terminal }) => formatTable(COLUMNS, networks, terminal),
   formatDetails: formatNetwork,
   list: { description: 'List networks and the number of VMs on each network.' },
   show: {
     description:
-      'Show a network with its VMs, load balancers and nodes. For the load balancers and nodes as JSON or YAML, use "quorate network topology".',
+      'Show a network with its VMs, load balancers and nodes. For the load balancers and nodes as JSON or YAML, use "quorate network show --topology".',
     examples: ['quorate network show default'],
     readMoreText: readTopologyText,
   },
@@ -241,13 +247,13 @@ export const networkCommand = defineResourceCommand(networkKind, {
   },
   subcommands: (derived) => [
     derived.list,
-    derived.show,
-    topologyCommand,
+    withForms(derived.show, [topologyCommand]),
     createCommand,
-    derived.label,
-    networkSetCommand,
-    setRulesCommand,
+    withForms(withLabelOptions(networkKind, networkSetCommand), [setRulesCommand]),
     networkExplainCommand,
     derived.delete,
+    connectLanCommand,
+    securityGroupCommand,
+    loadBalancerCommand,
   ],
 });

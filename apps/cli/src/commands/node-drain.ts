@@ -12,12 +12,12 @@ type DrainOptions = TaskOptions & Partial<Record<'yes' | 'allowDowntime' | 'live
 
 export const nodeDrainCommand: CommandFactory = (run) =>
   defineCommand(
-    'drain',
+    '--vms-only',
     'Put a node into maintenance mode, migrate its VMs to other nodes, and wait until they have left. A VM is restarted, paused or shut down only after your confirmation, or with --allow-downtime. The command fails if a VM still runs on the node.',
     [
-      'quorate node drain rack-4 --dry-run',
-      'quorate node drain rack-4 --yes',
-      'quorate node drain rack-4 --allow-downtime',
+      'quorate host maintenance --vms-only rack-4 --dry-run',
+      'quorate host maintenance --vms-only rack-4 --yes',
+      'quorate host maintenance --vms-only rack-4 --allow-downtime',
     ],
   )
     .argument('<node>', 'name of the node')
@@ -34,7 +34,7 @@ export const nodeDrainCommand: CommandFactory = (run) =>
 
 const drain = async (session: Session, options: DrainOptions, [name = '']: readonly (string | undefined)[]) => {
   const { yes, allowDowntime, liveOnly } = options;
-  validateInput(nodeKind.namedSchema, { name }, 'node drain');
+  validateInput(nodeKind.namedSchema, { name }, 'host maintenance --vms-only');
   const vms = await readPlan(session, name);
   const table = vms.length === 0 ? `Node ${name} has no VMs.\n` : formatMigrationPlan(vms, session.terminal);
   if (options.dryRun) return printResult(session, { vms }, () => table);

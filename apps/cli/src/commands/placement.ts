@@ -1,4 +1,4 @@
-/** `quorate vm explain`, `quorate cluster rebalance`, and the placement options of `vm create` and `vm set`. */
+/** `quorate vm show --placement`, `quorate cluster rebalance`, and the placement options of `vm create` and `vm set`. */
 import {
   ExplainVmOutputSchema,
   PlanRebalanceInputSchema,
@@ -61,13 +61,13 @@ export const parsePlacementOptions = (options: PlacementOptions) => {
 };
 
 export const vmExplainCommand: CommandFactory = (run) =>
-  defineCommand('explain', 'Show which nodes can run a VM, how they rank, and why the other nodes are rejected.', [
-    'quorate vm explain web1',
+  defineCommand('--placement', 'Show which nodes can run a VM, how they rank, and why the other nodes are rejected.', [
+    'quorate vm show --placement web1',
   ])
     .argument(...VM_ARGUMENT)
     .action(
       run(async (session, _options, [name = '']) => {
-        const input = validateInput(NamedVmSchema, { name }, 'vm explain');
+        const input = validateInput(NamedVmSchema, { name }, 'vm show --placement');
         const explanation = await (await session.connect()).request(ExplainVmOutputSchema, (api, callOptions) =>
           api.vms.explain.query(input, callOptions),
         );

@@ -1,4 +1,4 @@
-// Implements `quorate pool`, which manages storage pools (the directories and Ceph pools that store VM disks).
+// Implements `quorate storage`, which manages storage pools (the directories and Ceph pools that store VM disks).
 
 import { readFile } from 'node:fs/promises';
 import { HistoryOutputSchema } from '@quorate/core/api/history';
@@ -20,14 +20,18 @@ import { withoutTrailingSlashes } from '@quorate/core/text/strings';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { count, formatBytes, formatTimeAgo } from '../view/format';
 import { getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { formatKeyValues, formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
 import { defineQueryCommand } from './declared-commands';
 import { poolHistoryCommand } from './history';
+import { mountNfsCommand, unmountNfsCommand } from './host-disk';
+import { withLabelOptions } from './labels';
 import { defineResourceCommand } from './resource-commands';
 import { createResource, updateResource } from './resource-requests';
+import { replicatedStorageCommands } from './storage';
 import { followTask } from './vm-task';
 
 type PoolNode = Pool['status']['nodes'][number];
@@ -77,7 +81,7 @@ const readCephOptions = async (session: Session, { monitor, cephUser, cephKeyFil
         secret: cephKeyFile && (await readCephKey(session, cephKeyFile)),
       };
 
-/** How `pool create` reads the path of each type. `getPath` returns undefined if the options do not fit the type. */
+/** How `storage create` reads the path of each type. `getPath` returns undefined if the options do not fit the type. */
 const PATH_OPTIONS: Record<PoolType, { getPath: (options: CreateOptions) => string | undefined; usage: string }> = {
   dir: {
     getPath: ({ path, cephPool, monitor, cephUser, cephKeyFile }) =>
@@ -98,7 +102,7 @@ const requirePoolPath = (options: CreateOptions): string => {
   const { getPath, usage } = PATH_OPTIONS[options.type];
   const path = getPath(options);
   if (path !== undefined) return path;
-  throw new AppError('INVALID_INPUT', { message: usage, hint: 'Run "quorate pool create --help" for examples.' });
+  throw new AppError('INVALID_INPUT', { message: usage, hint: 'Run "quorate storage create --help" for examples.' });
 };
 
 const formatPath = ({ spec: { type, path = '-' } }: Pool): string =>
@@ -127,7 +131,7 @@ const formatLastScan = ({ status: { lastScan } }: Pool, { terminal }: Session): 
 const formatPools = (pools: readonly Pool[], session: Session): string => {
   const rows = pools.flatMap((pool) => pool.status.nodes.map((poolNode) => ({ pool, poolNode })));
   if (rows.length === 0)
-    return 'No storage pools found, because the cluster has no nodes. To add a node, run "quorate node token create".\n';
+    return 'No storage pools found, because the cluster has no nodes. To add a node, run "quorate host add --vms-only".\n';
   const formatShared = ({ spec, status: { supportsLocks } }: Pool): string =>
     spec.shared ? `yes${supportsLocks === false ? ', no file locking' : ''}` : 'no';
   const defaultColumn = {
@@ -257,9 +261,12 @@ const readUsageText = async (session: Session, { name }: { readonly name: string
   return `${usageText}${forecastText}\n${formatVolumes(content, session)}`;
 };
 
-const volumesCommand = defineQueryCommand('volumes')({
+const volumesCommand = defineQueryCommand('--volumes')({
   description: 'List the volumes and backup repositories in a storage pool, largest first.',
-  examples: ['quorate pool volumes local', "quorate pool volumes local -o json | jq -r '.volumes[].name'"],
+  examples: [
+    'quorate storage show --volumes local',
+    "quorate storage show --volumes local -o json | jq -r '.volumes[].name'",
+  ],
   argument: NAME_ARGUMENT,
   nameSchema: poolKind.namedSchema,
   output: PoolVolumesSchema,
@@ -273,9 +280,9 @@ const createCommand: CommandFactory = (run) =>
       'create',
       'Create a storage pool from an existing directory or Ceph pool. Quorate tests the pool on each node. For a directory, it also tests whether the nodes share it and whether file locking works. Requires the admin role.',
       [
-        'quorate pool create fast --node n1 --path /srv/fast',
-        'quorate pool create nas --node n1 --node n2 --path /mnt/nas --shared',
-        'quorate pool create ceph --type rbd --node n1 --node n2 --ceph-pool vms --monitor 10.0.0.5 --ceph-user quorate --ceph-key-file quorate.key',
+        'quorate storage create fast --node n1 --path /srv/fast',
+        'quorate storage create nas --node n1 --node n2 --path /mnt/nas --shared',
+        'quorate storage create ceph --type rbd --node n1 --node n2 --ceph-pool vms --monitor 10.0.0.5 --ceph-user quorate --ceph-key-file quorate.key',
       ],
     ),
   )
@@ -307,9 +314,9 @@ const setCommand: CommandFactory = (run) =>
       'set',
       'Replace the list of nodes in a storage pool, or change its Ceph monitors, user or key. Quorate tests the pool again. You can also make the pool the default for new VMs. Requires the admin role.',
       [
-        'quorate pool set nas --node n1 --node n2 --node n3',
-        'quorate pool set nas --default',
-        'quorate pool set ceph --ceph-user quorate2 --ceph-key-file new.key',
+        'quorate storage set nas --node n1 --node n2 --node n3',
+        'quorate storage set nas --default',
+        'quorate storage set ceph --ceph-user quorate2 --ceph-key-file new.key',
       ],
     ),
   )
@@ -327,13 +334,13 @@ const setCommand: CommandFactory = (run) =>
 
 const scanCommand: CommandFactory = (run) =>
   defineCommand('scan', 'Start a job that scans a storage pool for new and missing volumes.', [
-    'quorate pool scan fast --wait',
+    'quorate storage scan fast --wait',
   ])
     .argument(...NAME_ARGUMENT)
     .option('--wait', 'wait for the scan to finish and print the result')
     .action(
       run(async (session, { wait }: { readonly wait?: boolean }, [name = '']) => {
-        validateInput(poolKind.namedSchema, { name }, 'pool scan');
+        validateInput(poolKind.namedSchema, { name }, 'storage scan');
         const client = await session.connect();
         const task = await client.request(PoolTaskSchema, (api, callOptions) =>
           api.pools.scan.mutate({ name }, callOptions),
@@ -350,16 +357,17 @@ const scanCommand: CommandFactory = (run) =>
       }),
     );
 
-export const poolCommand = defineResourceCommand(poolKind, {
-  description: 'Manage storage pools, the directories and Ceph pools that store VM disks.',
+export const storageCommand = defineResourceCommand(poolKind, {
+  description:
+    'Manage storage pools and replicated storage. A pool is a directory or a Ceph pool that stores VM disks.',
   requiresAdmin: true,
   formatList: formatPools,
   formatDetails: formatPool,
   list: { description: 'List storage pools with their free space and number of volumes on each node.' },
   show: {
     description:
-      'Show a storage pool, what fills it, and when it will be full. For its contents as JSON or YAML, use "quorate pool volumes".',
-    examples: ['quorate pool show local'],
+      'Show a storage pool, what fills it, and when it will be full. For its contents as JSON or YAML, use "quorate storage show --volumes".',
+    examples: ['quorate storage show local'],
     readMoreText: readUsageText,
   },
   delete: {
@@ -373,13 +381,11 @@ export const poolCommand = defineResourceCommand(poolKind, {
   },
   subcommands: (derived) => [
     derived.list,
-    derived.show,
-    volumesCommand,
-    poolHistoryCommand,
-    createCommand,
-    setCommand,
-    derived.label,
+    withForms(derived.show, [volumesCommand, poolHistoryCommand]),
+    withForms(createCommand, [mountNfsCommand]),
+    withLabelOptions(poolKind, setCommand),
     scanCommand,
-    derived.delete,
+    withForms(derived.delete, [unmountNfsCommand]),
+    ...replicatedStorageCommands,
   ],
 });

@@ -1,4 +1,4 @@
-// Implements `quorate port-forward`, which carries TCP connections to a VM through the API. `quorate ssh` uses its
+// Implements `quorate vm port-forward`, which carries TCP connections to a VM through the API. `quorate ssh` uses its
 // `--stdio` mode as OpenSSH's ProxyCommand.
 
 import { once } from 'node:events';
@@ -22,15 +22,15 @@ type Streams = { readonly input: Readable; readonly output: Writable; readonly s
 
 export const portForwardCommand: CommandFactory = (run) =>
   defineCommand('port-forward', 'Forward local TCP ports to a VM through the API, until you press Ctrl-C.', [
-    'quorate port-forward web1 8000:80',
-    'quorate port-forward db1 5432 :9187',
+    'quorate vm port-forward web1 8000:80',
+    'quorate vm port-forward db1 5432 :9187',
   ])
     .argument(...VM_ARGUMENT)
     .argument('<ports...>', 'LOCAL:REMOTE, PORT for the same number on both sides, or :REMOTE for any free local port')
     .option('--address <ip>', 'local address to listen on; its clients need no Quorate account', '127.0.0.1')
     .option('--stdio', 'connect standard input and output to one port of the VM, instead of listening')
-    .option('--domain <domain>', 'treat <vm> as a host name of "quorate ssh-config" with this suffix')
-    // The ProxyCommand of `quorate ssh` and `quorate inventory` passes the ID of the VM that they have resolved.
+    .option('--domain <domain>', 'treat <vm> as a host name of "quorate ssh --config" with this suffix')
+    // The ProxyCommand of `quorate ssh` and `quorate export --ansible` passes the ID of the VM that they have resolved.
     .addOption(new Option('--vm-id <id>').hideHelp())
     .action(
       run(async (session, { address, stdio, domain, vmId }: Options, [host = '', ...ports]) => {

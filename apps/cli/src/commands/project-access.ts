@@ -31,8 +31,8 @@ const parseMember = ({ user, group, tokenId }: MemberOptions): Pick<ProjectMembe
 };
 
 export const projectMembersCommand: CommandFactory = (run) =>
-  defineCommand('members', 'List the users, OIDC groups and API tokens that have a role in a project.', [
-    'quorate project members shop',
+  defineCommand('--members', 'List the users, OIDC groups and API tokens that have a role in a project.', [
+    'quorate project show --members shop',
   ])
     .argument(...PROJECT_ARGUMENT)
     .action(

@@ -6,6 +6,7 @@ import { BUDGET_NAMES, BUDGETS, type BudgetOverrides } from '@quorate/core/proje
 import { ALLOW_ALL, type ProjectSpec, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/projects/project';
 import { toSize } from '@quorate/core/resources/size';
 import type { Command } from 'commander';
+import { withForms } from '../usage/forms';
 import { formatProject, formatProjectDetails, formatProjects } from '../view/projects';
 import { type CommandFactory, defineCommand, parseWholeNumber, printResult } from './command';
 import { applyLabelChanges, LABEL_CHANGE_OPTION } from './labels';
@@ -164,9 +165,13 @@ export const projectCommand = defineResourceCommand(projectKind, {
   show: { description: 'Show the quota, the budgets and the usage of a project.' },
   delete: { description: 'Delete an empty project, and revoke all roles in it. Requires the admin role.' },
   subcommands: (derived) => [
-    ...Object.values({ ...derived, create: createCommand, set: setCommand }),
+    ...Object.values({
+      ...derived,
+      show: withForms(derived.show, [projectMembersCommand]),
+      create: createCommand,
+      set: setCommand,
+    }),
     projectUseCommand,
-    projectMembersCommand,
     projectGrantCommand,
     projectRevokeCommand,
   ],

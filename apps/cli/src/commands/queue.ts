@@ -1,4 +1,4 @@
-// Implements `quorate queue`, which inspects, pauses and drains job queues and sets their limits and retention.
+// Implements `quorate job queue`, which inspects, pauses and drains job queues and sets their limits and retention.
 
 import { ListQueuesOutputSchema, type Queue, QueueSchema } from '@quorate/core/api/jobs';
 import { ChangeQueueInputSchema, type DrainQueueOutput, DrainQueueOutputSchema } from '@quorate/core/api/queues';
@@ -7,6 +7,7 @@ import { parseDurationMs } from '@quorate/core/text/duration';
 import { parseJobDurationMs } from '@quorate/core/text/job-duration';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
+import { withForms } from '../usage/forms';
 import { count } from '../view/format';
 import { formatQueue, formatQueues } from '../view/queues';
 import {
@@ -33,7 +34,7 @@ const findQueue = async (client: QuorateClient, queueName: string): Promise<Queu
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
     message: `queue ${JSON.stringify(queueName)} does not exist`,
-    hint: 'Run "quorate queue list" to list the queues. A queue is created by its first job or by "quorate queue set".',
+    hint: 'Run "quorate job queue list" to list the queues. A queue is created by its first job or by "quorate job queue set".',
     data: { desired: queueName },
   });
 };
@@ -43,11 +44,11 @@ const MAX_REQUEST_WAIT_MS = 5_000;
 
 const queueDrainCommand: CommandFactory = (run) =>
   defineCommand(
-    'drain',
+    '--drain',
     'Pause a queue and wait for its running jobs to finish. The queue stays paused. Requires the operator role.',
-    ['quorate queue drain mail', 'quorate queue drain mail --timeout 1m && echo drained'],
+    ['quorate job queue set --drain mail', 'quorate job queue set --drain mail --timeout 1m && echo drained'],
   )
-    .argument('<queue>', 'queue name, as shown by "quorate queue list"')
+    .argument('<queue>', 'queue name, as shown by "quorate job queue list"')
     .option(
       '--timeout <duration>',
       'maximum time to wait, such as 30s or 10m (the queue stays paused on timeout)',
@@ -87,8 +88,8 @@ const queueDrainCommand: CommandFactory = (run) =>
 const queueListCommand = defineListCommand({
   description: 'List queues with their job counts and concurrency limits.',
   examples: [
-    'quorate queue list --watch',
-    `quorate queue list --json | jq '.queues[] | {name, waiting: .counts.queued}'`,
+    'quorate job queue list --watch',
+    `quorate job queue list --json | jq '.queues[] | {name, waiting: .counts.queued}'`,
   ],
   options: [searchOption('name, state ("paused") or job kinds without a worker'), WATCH_OPTION],
   output: ListQueuesOutputSchema,
@@ -97,10 +98,10 @@ const queueListCommand = defineListCommand({
 });
 
 const queuePauseCommand: CommandFactory = (run) =>
-  defineCommand('pause', 'Pause a queue. Running jobs continue, but no new jobs start. Requires the operator role.', [
-    'quorate queue pause mail',
+  defineCommand('--pause', 'Pause a queue. Running jobs continue, but no new jobs start. Requires the operator role.', [
+    'quorate job queue set --pause mail',
   ])
-    .argument('<queue>', 'queue name, as shown by "quorate queue list"')
+    .argument('<queue>', 'queue name, as shown by "quorate job queue list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
@@ -116,8 +117,10 @@ const queuePauseCommand: CommandFactory = (run) =>
     );
 
 const queueResumeCommand: CommandFactory = (run) =>
-  defineCommand('resume', 'Resume a paused queue. Requires the operator role.', ['quorate queue resume mail'])
-    .argument('<queue>', 'queue name, as shown by "quorate queue list"')
+  defineCommand('--resume', 'Resume a paused queue. Requires the operator role.', [
+    'quorate job queue set --resume mail',
+  ])
+    .argument('<queue>', 'queue name, as shown by "quorate job queue list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
@@ -141,12 +144,12 @@ const queueSetCommand: CommandFactory = (run) =>
     'set',
     "Set a queue's concurrency limits and retention, and create the queue if it does not exist. Requires the operator role.",
     [
-      'quorate queue set mail --cluster-limit 10',
-      'quorate queue set reports --cluster-limit none --replica-limit 1',
-      'quorate queue set mail --succeeded-age 1h --succeeded-count 1000',
+      'quorate job queue set mail --cluster-limit 10',
+      'quorate job queue set reports --cluster-limit none --replica-limit 1',
+      'quorate job queue set mail --succeeded-age 1h --succeeded-count 1000',
     ],
   )
-    .argument('<queue>', 'queue name, as shown by "quorate queue list"')
+    .argument('<queue>', 'queue name, as shown by "quorate job queue list"')
     .option('--cluster-limit <n>', 'maximum number of concurrent jobs in the whole cluster, or "none"')
     .option('--replica-limit <n>', 'maximum number of concurrent jobs on each replica, or "none"')
     .option('--succeeded-age <duration>', 'how long to keep successful jobs, such as 1h (initially 7d)')
@@ -193,10 +196,10 @@ const toRetentionRule = (group: string, age: string | undefined, limit: string |
 
 const queueShowCommand: CommandFactory = (run) =>
   defineCommand('show', "Show a queue's state, job counts, limits, retention and size.", [
-    'quorate queue show default',
-    'quorate queue show mail --watch',
+    'quorate job queue show default',
+    'quorate job queue show mail --watch',
   ])
-    .argument('<queue>', 'queue name, as shown by "quorate queue list"')
+    .argument('<queue>', 'queue name, as shown by "quorate job queue list"')
     .option('--watch', 'keep refreshing the output until interrupted')
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }, [name = '']) => {
@@ -210,5 +213,9 @@ const queueShowCommand: CommandFactory = (run) =>
 export const queueCommand = defineCommandGroup(
   'queue',
   'Inspect and pause job queues, and set their concurrency limits and retention.',
-  [queueListCommand, queueShowCommand, queueSetCommand, queuePauseCommand, queueResumeCommand, queueDrainCommand],
+  [
+    queueListCommand,
+    queueShowCommand,
+    withForms(queueSetCommand, [queuePauseCommand, queueResumeCommand, queueDrainCommand]),
+  ],
 );

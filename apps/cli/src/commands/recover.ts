@@ -1,4 +1,4 @@
-// Implements `quorate recover`, which restarts a cluster from one surviving replica after a permanent quorum loss.
+// Implements `quorate cluster recover`, which restarts a cluster from one surviving replica after a permanent quorum loss.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RecoveryPlanSchema, RecoveryReportSchema, RecoveryStatusSchema } from '@quorate/core/api/recovery';
@@ -7,8 +7,16 @@ import { listBlockingChecks } from '@quorate/core/plans/check';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatRecoveryPlan, formatRecoveryReport, formatRecoveryStatus } from '../view/recovery';
-import { type CommandFactory, confirm, defineCommand, isRetryableQueryError, printResult } from './command';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  isRetryableQueryError,
+  printResult,
+} from './command';
 
 const POLL_MS = 200;
 
@@ -41,9 +49,9 @@ const followRecovery = async (session: Session, client: QuorateClient, toGenerat
 
 const recoverReportCommand: CommandFactory = (run) =>
   defineCommand(
-    'report',
+    '--report',
     'Show which replicas are reachable from the connected replica, and the latest Raft log position of each.',
-    ['quorate recover report', 'quorate recover report --json'],
+    ['quorate cluster recover status --report', 'quorate cluster recover status --report --json'],
   ).action(
     run(async (session) => {
       const client = await session.connect();
@@ -60,9 +68,9 @@ const recoverApplyCommand: CommandFactory = (run) =>
   defineCommand(
     'apply',
     'Recover from permanent quorum loss by making the connected replica the only member of the cluster. This cannot be undone. Shows the plan and prompts for confirmation.',
-    ['quorate recover apply', 'quorate recover apply --confirm n1-g2'],
+    ['quorate cluster recover apply', 'quorate cluster recover apply --confirm n1-g2'],
   )
-    .option('--confirm <text>', 'confirmation text shown by "recover plan", for example n1-g2 (default: prompt for it)')
+    .option('--confirm <text>', 'confirmation text shown by --dry-run, for example n1-g2 (default: prompt for it)')
     .option('--accept-loss', 'continue even if the plan shows a recovery option that loses less data')
     .action(
       run(async (session, options: ApplyOptions) => {
@@ -91,9 +99,12 @@ const recoverApplyCommand: CommandFactory = (run) =>
 
 const recoverPlanCommand: CommandFactory = (run) =>
   defineCommand(
-    'plan',
+    '--dry-run',
     'Preview a recovery from the connected replica, including possible data loss, replicas that would be stopped, and blockers. Makes no changes.',
-    ['quorate recover plan', 'quorate recover plan --endpoint https://10.0.0.10:8080 --json'],
+    [
+      'quorate cluster recover apply --dry-run',
+      'quorate cluster recover apply --dry-run --endpoint https://10.0.0.10:8080 --json',
+    ],
   ).action(
     run(async (session) => {
       const client = await session.connect();
@@ -108,7 +119,7 @@ const recoverStatusCommand: CommandFactory = (run) =>
   defineCommand(
     'status',
     'Show whether the cluster can be recovered from the connected replica, and the progress of the latest recovery.',
-    ['quorate recover status', 'quorate recover status --json'],
+    ['quorate cluster recover status', 'quorate cluster recover status --json'],
   ).action(
     run(async (session) => {
       const client = await session.connect();
@@ -119,12 +130,8 @@ const recoverStatusCommand: CommandFactory = (run) =>
     }),
   );
 
-export const recoverCommand: CommandFactory = (run) =>
-  defineCommand(
-    'recover',
-    'Recover from permanent quorum loss by using one surviving replica. If quorated is not running, use "quorated recover" instead.',
-  )
-    .addCommand(recoverStatusCommand(run))
-    .addCommand(recoverReportCommand(run))
-    .addCommand(recoverPlanCommand(run))
-    .addCommand(recoverApplyCommand(run));
+export const recoverCommand = defineCommandGroup(
+  'recover',
+  'Recover from permanent quorum loss by using one surviving replica. If quorated is not running, use "quorated recover" instead.',
+  [withForms(recoverStatusCommand, [recoverReportCommand]), withForms(recoverApplyCommand, [recoverPlanCommand])],
+);

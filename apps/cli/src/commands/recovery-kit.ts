@@ -1,4 +1,4 @@
-// Implements `quorate recovery-kit`, which exports the cluster CA and the cluster key in a passphrase-protected file
+// Implements `quorate cluster recovery-kit`, which exports the cluster CA and the cluster key in a passphrase-protected file
 // for disaster recovery.
 
 import { readFile } from 'node:fs/promises';
@@ -52,8 +52,8 @@ full access to the cluster. Store the kit and the passphrase separately, and do 
 To test a kit, run "quorated recovery-kit open FILE".
 
 Examples:
-  quorate recovery-kit create --to kit.age --user ada          # from any computer
-  sudo quorate recovery-kit create --to /media/usb/kit.age     # on a replica, through the admin socket`,
+  quorate cluster recovery-kit create --to kit.age --user ada          # from any computer
+  sudo quorate cluster recovery-kit create --to /media/usb/kit.age     # on a replica, through the admin socket`,
     )
     .action(
       run(async (session, options: CreateOptions) => {
@@ -126,7 +126,10 @@ const readPassphrase = async (
 
 const recoveryKitShowCommand = defineShowCommand({
   description: 'Show when the latest recovery kit was created, and whether it matches the current CA and cluster key.',
-  examples: ['quorate recovery-kit show', `quorate recovery-kit show --json | jq -e '.problem == null'`],
+  examples: [
+    'quorate cluster recovery-kit show',
+    `quorate cluster recovery-kit show --json | jq -e '.problem == null'`,
+  ],
   output: RecoveryKitStateSchema,
   call: (api, _input, callOptions) => api.recoveryKit.state.query(undefined, callOptions),
   format: (state) => formatRecoveryKit(state),
@@ -142,13 +145,13 @@ const formatRecoveryKit = ({ last, problem }: RecoveryKitState): string => {
 const describeProblem = (problem: KitProblem): string => {
   switch (problem) {
     case 'never':
-      return 'No recovery kit has been created. Create one with "quorate recovery-kit create --to FILE".';
+      return 'No recovery kit has been created. Create one with "quorate cluster recovery-kit create --to FILE".';
     case 'older-ca':
-      return 'The cluster CA has changed since this kit was created. Create a new kit with "quorate recovery-kit create --to FILE".';
+      return 'The cluster CA has changed since this kit was created. Create a new kit with "quorate cluster recovery-kit create --to FILE".';
     case 'older-key':
-      return 'The cluster key has changed since this kit was created. Create a new kit with "quorate recovery-kit create --to FILE".';
+      return 'The cluster key has changed since this kit was created. Create a new kit with "quorate cluster recovery-kit create --to FILE".';
     case 'older-storage':
-      return 'Replicated storage was enabled after this kit was created. Create a new kit with "quorate recovery-kit create --to FILE".';
+      return 'Replicated storage was enabled after this kit was created. Create a new kit with "quorate cluster recovery-kit create --to FILE".';
     default:
       return assertNever(problem);
   }

@@ -1,12 +1,13 @@
-// Implements `quorate cluster rejoin`, with which an administrator approves or denies a replica's request to rejoin.
+// Implements `quorate cluster member rejoin`, with which an administrator approves or denies a replica's request to rejoin.
 
 import { ListRejoinsOutputSchema, type Rejoin, RejoinSchema } from '@quorate/core/api/rejoins';
 import { formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
+import { withForms } from '../usage/forms';
 import { formatTimeAgo } from '../view/format';
 import { formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, printResult } from './command';
-import { defineListCommand } from './declared-commands';
+import { defineQueryCommand } from './declared-commands';
 
 /**
  * A request older than this means that the replica has stopped retrying. The cluster records the request of a waiting
@@ -14,21 +15,11 @@ import { defineListCommand } from './declared-commands';
  */
 const RECENT_REQUEST_MS = 90_000;
 
-/** The `quorate cluster rejoin` command group. */
-export const rejoinCommand: CommandFactory = (run) =>
-  defineCommand(
-    'rejoin',
-    'Approve or deny rejoin requests from replicas that were removed, missed a recovery or have corrupt data.',
-  )
-    .addCommand(listCommand(run))
-    .addCommand(approveCommand(run))
-    .addCommand(denyCommand(run));
-
-const listCommand = defineListCommand({
-  description: 'List rejoin requests and their status.',
+const listCommand = defineQueryCommand('rejoin')({
+  description: 'List the rejoin requests of replicas that were removed, missed a recovery or have corrupt data.',
   examples: [
-    'quorate cluster rejoin list',
-    `quorate cluster rejoin list --json | jq -r '.rejoins[] | select(.state == "waiting").name'`,
+    'quorate cluster member rejoin',
+    `quorate cluster member rejoin --json | jq -r '.rejoins[] | select(.state == "waiting").name'`,
   ],
   output: ListRejoinsOutputSchema,
   call: (api, _input, callOptions) => api.cluster.rejoins.query(undefined, callOptions),
@@ -38,11 +29,11 @@ const listCommand = defineListCommand({
 
 const approveCommand: CommandFactory = (run) =>
   defineCommand(
-    'approve',
+    '--approve',
     'Approve a rejoin request. The replica moves its old data to the set-aside directory and joins as a learner.',
-    ['quorate cluster rejoin approve quorate-2'],
+    ['quorate cluster member rejoin --approve quorate-2'],
   )
-    .argument('<name>', 'replica name, as shown by "quorate cluster rejoin list"')
+    .argument('<name>', 'replica name, as shown by "quorate cluster member rejoin"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
@@ -52,18 +43,18 @@ const approveCommand: CommandFactory = (run) =>
         const isStillRequesting = session.terminal.now() - Date.parse(rejoin.requestedAt) < RECENT_REQUEST_MS;
         const nextStep = isStillRequesting
           ? 'The replica will rejoin within a few seconds. Follow its progress with "quorate cluster status --watch".'
-          : `The replica's last request was ${formatTimeAgo(rejoin.requestedAt, session.terminal.now())}, so check that quorated is running on that host. If the replica can no longer connect, for example after a CA rotation, rejoin it with a new token from "quorate cluster join-token create".`;
+          : `The replica's last request was ${formatTimeAgo(rejoin.requestedAt, session.terminal.now())}, so check that quorated is running on that host. If the replica can no longer connect, for example after a CA rotation, rejoin it with a new token from "quorate host add".`;
         printResult(session, rejoin, () => `Approved the rejoin request from ${sanitizeLine(name)}. ${nextStep}\n`);
       }),
     );
 
 const denyCommand: CommandFactory = (run) =>
   defineCommand(
-    'deny',
+    '--deny',
     'Deny a rejoin request, regardless of membership.rejoin. The replica stops. You can still approve the request later.',
-    ['quorate cluster rejoin deny quorate-2'],
+    ['quorate cluster member rejoin --deny quorate-2'],
   )
-    .argument('<name>', 'replica name, as shown by "quorate cluster rejoin list"')
+    .argument('<name>', 'replica name, as shown by "quorate cluster member rejoin"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
@@ -86,3 +77,5 @@ const columns = [
   },
   { title: 'LAST REQUEST', cell: ({ requestedAt }: Rejoin) => formatTime(requestedAt) },
 ];
+
+export const rejoinCommand = withForms(listCommand, [approveCommand, denyCommand]);

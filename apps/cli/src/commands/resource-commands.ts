@@ -24,11 +24,11 @@ import {
   defineListCommand,
   defineShowCommand,
 } from './declared-commands';
-import { applyLabelChanges, defineLabelCommand, LABEL_CHANGE_OPTION, SELECTOR_OPTION } from './labels';
+import { applyLabelChanges, LABEL_CHANGE_OPTION, SELECTOR_OPTION } from './labels';
 import { createResource, editResource } from './resource-requests';
 import { createSpecOptions, formatSpecOptions, listSpecFields, parseSpecOptions, type SpecField } from './spec-options';
 
-type DerivedCommands = Readonly<Record<'list' | 'show' | 'create' | 'set' | 'label' | 'delete', CommandFactory>>;
+type DerivedCommands = Readonly<Record<'list' | 'show' | 'create' | 'set' | 'delete', CommandFactory>>;
 type QueryDeclaration = Declaration<ResourceKind['resourceSchema'], { readonly name: string }>;
 
 /** Every field replaces a default. */
@@ -56,14 +56,14 @@ type WriteOptions = Record<string, unknown> & {
   readonly description?: string;
 };
 
-/** Defines the command group of a kind, by default with `list`, `show`, `create`, `set`, `label` and `delete`. */
+/** Defines the command group of a kind, by default with `list`, `show`, `create`, `set` and `delete`. */
 export const defineResourceCommand = <Kind extends ResourceKind>(
   kind: Kind,
   declaration: NoInfer<ResourceCommandDeclaration<ResourceOf<Kind>>> = {},
 ): CommandFactory => {
   const { description = `Manage ${kind.nouns}.`, subcommands = Object.values<CommandFactory> } = declaration;
   const derived = deriveCommands(kind, declaration as AnyDeclaration);
-  const createGroup = defineCommandGroup(getKindWord(kind), description, subcommands(derived));
+  const createGroup = defineCommandGroup(kind.command.replace(/.* /, ''), description, subcommands(derived));
   return (run) => acceptYesEverywhere(createGroup(run));
 };
 
@@ -86,7 +86,6 @@ const deriveCommands = (kind: ResourceKind, declaration: AnyDeclaration): Derive
     }),
     create: deriveCreateCommand(kind, `Create ${one}.${role}`, formatDetails),
     set: deriveSetCommand(kind, `Change ${one}. Omitted options keep their values.${role}`, formatDetails),
-    label: defineLabelCommand(kind, `Change the labels or the description of the specified ${noun}.${role}`),
     delete: defineDeleteCommand({
       ...named,
       description: `Delete ${one}.${role}`,

@@ -1,4 +1,4 @@
-// Implements `quorate restore changes` and `quorate restore accept`, with which an administrator reviews a restore.
+// Implements `quorate cluster restore status --changes` and `quorate cluster restore accept`, with which an administrator reviews a restore.
 
 import {
   AcceptRestoreOutputSchema,
@@ -28,12 +28,12 @@ const fetchPage = (client: QuorateClient, query: Partial<RestoreChangesQuery>) =
 
 export const restoreChangesCommand: CommandFactory = (run) =>
   defineCommand(
-    'changes',
+    '--changes',
     'List how the latest restore, or a planned restore or undo, differs from the newer data and the nodes.',
     [
-      'quorate restore changes',
-      'quorate restore changes --backup quorate-20260606T031500Z.db',
-      'quorate restore changes --kind compute/vms --json',
+      'quorate cluster restore status --changes',
+      'quorate cluster restore status --changes --backup quorate-20260606T031500Z.db',
+      'quorate cluster restore status --changes --kind compute/vms --json',
     ],
   )
     .option('--backup <name>', 'list the changes that restoring this backup would cause')
@@ -57,9 +57,9 @@ export const restoreAcceptCommand: CommandFactory = (run) =>
     'accept',
     'Accept the review of the latest restore or recovery, which ends the hold. What needs a decision keeps its newer state, unless you roll it back.',
     [
-      'quorate restore accept',
-      'quorate restore accept --roll-back schedules/nightly',
-      'quorate restore accept 5f0c1d2e3a4b5c6d --roll-back all --yes',
+      'quorate cluster restore accept',
+      'quorate cluster restore accept --roll-back schedules/nightly',
+      'quorate cluster restore accept 5f0c1d2e3a4b5c6d --roll-back all --yes',
     ],
   )
     .argument('[id]', 'ID of the restore that you have reviewed (default: the latest restore)')
@@ -81,12 +81,15 @@ export const restoreAcceptCommand: CommandFactory = (run) =>
         if (id === undefined)
           throw new AppError('NOT_FOUND', {
             message: 'no restore is waiting for acceptance',
-            hint: 'Run "quorate restore status" to show the latest restore.',
+            hint: 'Run "quorate cluster restore status" to show the latest restore.',
           });
         if (review?.id === id && review.state !== 'pending' && ids.length === 0)
           return printResult(session, { review }, () => formatReview(review));
         if (review?.id === id && !options.yes) {
-          const text = formatPreview({ ...review, ...(await fetchPage(client, {})) }, 'quorate restore changes');
+          const text = formatPreview(
+            { ...review, ...(await fetchPage(client, {})) },
+            'quorate cluster restore status --changes',
+          );
           session.terminal[session.isJson ? 'err' : 'out'](text);
           await confirm(session, {
             expected: id,

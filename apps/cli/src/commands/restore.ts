@@ -1,4 +1,4 @@
-// Implements `quorate restore`, which replaces all cluster data with a cluster backup, or undoes such a restore.
+// Implements `quorate cluster restore`, which replaces all cluster data with a cluster backup, or undoes such a restore.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -13,8 +13,16 @@ import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatRestorePlan, formatRestoreReport, formatRestoreStatus, formatUndoPlan } from '../view/restore';
-import { type CommandFactory, confirm, defineCommand, isRetryableQueryError, printResult } from './command';
+import {
+  type CommandFactory,
+  confirm,
+  defineCommand,
+  defineCommandGroup,
+  isRetryableQueryError,
+  printResult,
+} from './command';
 import { offerToCancelOperations } from './follow-operation';
 import { restoreAcceptCommand, restoreChangesCommand } from './restore-review';
 
@@ -66,7 +74,7 @@ const ignoreRetryableError = ({ signal }: Session, id: string, thrown: unknown):
   if (isAppError(error, 'UNAUTHENTICATED') || isAppError(error, 'SESSION_EXPIRED'))
     throw new AppError('SESSION_EXPIRED', {
       message: `restore ${id} is continuing, but it signed out all users, including this session`,
-      hint: 'Sign in again with "quorate login", then run "quorate restore status".',
+      hint: 'Sign in again with "quorate login", then run "quorate cluster restore status".',
     });
   if (!isRetryableQueryError(error)) throw error;
   return null;
@@ -87,11 +95,11 @@ const reportOutcome = (session: Session, progress: Progress): void => {
 
 const restoreAbortCommand: CommandFactory = (run) =>
   defineCommand(
-    'abort',
+    '--abort',
     'Abort a prepared restore on the connected replica when the coordinating replica is permanently down. A committed restore cannot be aborted.',
-    ['quorate restore abort 5f0c1d2e3a4b5c6d         # run on each prepared replica'],
+    ['quorate cluster restore undo --abort 5f0c1d2e3a4b5c6d         # run on each prepared replica'],
   )
-    .argument('<id>', 'restore ID, as shown by "quorate restore status"')
+    .argument('<id>', 'restore ID, as shown by "quorate cluster restore status"')
     .action(
       run(async (session, _options, [id = '']) => {
         const client = await session.connect();
@@ -107,11 +115,11 @@ const restoreApplyCommand: CommandFactory = (run) =>
     'apply',
     'Replace all cluster data with a cluster backup. Shows the plan, prompts for confirmation and waits for the restore to finish.',
     [
-      'quorate restore apply quorate-20260606T031500Z.db',
-      'quorate restore apply quorate-20260606T031500Z.db --yes --json',
+      'quorate cluster restore apply quorate-20260606T031500Z.db',
+      'quorate cluster restore apply quorate-20260606T031500Z.db --yes --json',
     ],
   )
-    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .argument('<backup>', 'backup name, as shown by "quorate cluster backup list"')
     .option('--yes', 'skip the confirmation prompt')
     .option('--accept', ACCEPT_HELP)
     .option('--cancel-operations', CANCEL_HELP)
@@ -149,11 +157,14 @@ const restoreApplyCommand: CommandFactory = (run) =>
 
 const restorePlanCommand: CommandFactory = (run) =>
   defineCommand(
-    'plan',
+    '--dry-run',
     'Preview the restore of a cluster backup, and check that every replica is ready for it. Makes no changes.',
-    ['quorate restore plan quorate-20260606T031500Z.db', 'quorate restore plan quorate-20260606T031500Z.db --json'],
+    [
+      'quorate cluster restore apply --dry-run quorate-20260606T031500Z.db',
+      'quorate cluster restore apply --dry-run quorate-20260606T031500Z.db --json',
+    ],
   )
-    .argument('<backup>', 'backup name, as shown by "quorate backup list"')
+    .argument('<backup>', 'backup name, as shown by "quorate cluster backup list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
@@ -168,7 +179,7 @@ const restoreStatusCommand: CommandFactory = (run) =>
   defineCommand(
     'status',
     'Show the progress of the latest restore on each replica, and what the hold after it is waiting for.',
-    ['quorate restore status', 'quorate restore status --json'],
+    ['quorate cluster restore status', 'quorate cluster restore status --json'],
   ).action(
     run(async (session) => {
       const client = await session.connect();
@@ -183,9 +194,9 @@ const restoreUndoCommand: CommandFactory = (run) =>
   defineCommand(
     'undo',
     'Undo the latest restore on all replicas. Shows the changes first. Data written since the restore is moved to the set-aside directory.',
-    ['quorate restore undo 5f0c1d2e3a4b5c6d', 'quorate restore undo 5f0c1d2e3a4b5c6d --dry-run'],
+    ['quorate cluster restore undo 5f0c1d2e3a4b5c6d', 'quorate cluster restore undo 5f0c1d2e3a4b5c6d --dry-run'],
   )
-    .argument('<id>', 'restore ID, as shown by "quorate restore status"')
+    .argument('<id>', 'restore ID, as shown by "quorate cluster restore status"')
     .option('--dry-run', 'show the plan without undoing the restore')
     .option('--yes', 'skip the confirmation prompt')
     .option('--accept', ACCEPT_HELP)
@@ -222,12 +233,13 @@ const restoreUndoCommand: CommandFactory = (run) =>
       }),
     );
 
-export const restoreCommand: CommandFactory = (run) =>
-  defineCommand('restore', 'Restore the whole cluster from a cluster backup, or undo a restore.')
-    .addCommand(restorePlanCommand(run))
-    .addCommand(restoreApplyCommand(run))
-    .addCommand(restoreStatusCommand(run))
-    .addCommand(restoreChangesCommand(run))
-    .addCommand(restoreAcceptCommand(run))
-    .addCommand(restoreUndoCommand(run))
-    .addCommand(restoreAbortCommand(run));
+export const restoreCommand = defineCommandGroup(
+  'restore',
+  'Restore the whole cluster from a cluster backup, or undo a restore.',
+  [
+    withForms(restoreApplyCommand, [restorePlanCommand]),
+    withForms(restoreStatusCommand, [restoreChangesCommand]),
+    restoreAcceptCommand,
+    withForms(restoreUndoCommand, [restoreAbortCommand]),
+  ],
+);

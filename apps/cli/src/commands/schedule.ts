@@ -1,4 +1,4 @@
-// Implements `quorate schedule`, which manages recurring jobs that run on a cron expression or at a fixed interval.
+// Implements `quorate job schedule`, which manages recurring jobs that run on a cron expression or at a fixed interval.
 
 import { EnqueuedSchema } from '@quorate/core/api/jobs';
 import {
@@ -14,6 +14,7 @@ import { Option } from 'commander';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatEnqueuedJob } from '../view/jobs';
 import { formatSchedule, formatScheduleLine, formatSchedules } from '../view/schedules';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
@@ -24,8 +25,8 @@ import { waitForJobs } from './job-wait';
 const scheduleListCommand = definePagedListCommand({
   description: 'List schedules with their next run time and most recent job.',
   examples: [
-    'quorate schedule list',
-    `quorate schedule list --all --json | jq -r '.schedules[] | select(.problem != null).name'`,
+    'quorate job schedule list',
+    `quorate job schedule list --all --json | jq -r '.schedules[] | select(.problem != null).name'`,
   ],
   searchedFields: 'name, kind, queue or payload',
   output: ListSchedulesOutputSchema,
@@ -34,10 +35,10 @@ const scheduleListCommand = definePagedListCommand({
 });
 
 const schedulePauseCommand: CommandFactory = (run) =>
-  defineCommand('pause', 'Pause a schedule so that it creates no more jobs. Requires the operator role.', [
-    'quorate schedule pause nightly',
+  defineCommand('--pause', 'Pause a schedule so that it creates no more jobs. Requires the operator role.', [
+    'quorate job schedule set --pause nightly',
   ])
-    .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
+    .argument('<schedule>', 'schedule name, as shown by "quorate job schedule list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
@@ -50,10 +51,10 @@ const schedulePauseCommand: CommandFactory = (run) =>
 
 const scheduleDeleteCommand: CommandFactory = (run) =>
   defineCommand('delete', 'Delete a schedule. Jobs that it has already created are kept. Requires the operator role.', [
-    'quorate schedule delete nightly',
-    'quorate schedule delete nightly --yes',
+    'quorate job schedule delete nightly',
+    'quorate job schedule delete nightly --yes',
   ])
-    .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
+    .argument('<schedule>', 'schedule name, as shown by "quorate job schedule list"')
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
@@ -80,11 +81,11 @@ const scheduleDeleteCommand: CommandFactory = (run) =>
 
 const scheduleResumeCommand: CommandFactory = (run) =>
   defineCommand(
-    'resume',
+    '--resume',
     'Resume a paused schedule, starting with its next scheduled run. Requires the operator role.',
-    ['quorate schedule resume nightly'],
+    ['quorate job schedule set --resume nightly'],
   )
-    .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
+    .argument('<schedule>', 'schedule name, as shown by "quorate job schedule list"')
     .action(
       run(async (session, _options, [name = '']) => {
         const client = await session.connect();
@@ -99,9 +100,9 @@ const scheduleRunCommand: CommandFactory = (run) =>
   defineCommand(
     'run',
     "Enqueue a schedule's job now, even if the schedule is paused. The schedule itself is not affected. Requires the operator role.",
-    ['quorate schedule run nightly', 'quorate schedule run nightly --wait && echo done'],
+    ['quorate job schedule run nightly', 'quorate job schedule run nightly --wait && echo done'],
   )
-    .argument('<schedule>', 'schedule name, as shown by "quorate schedule list"')
+    .argument('<schedule>', 'schedule name, as shown by "quorate job schedule list"')
     .option('--wait', 'wait for the job to finish, and exit with the same status as "quorate job wait"')
     .action(
       run(async (session, { wait }: { readonly wait?: boolean }, [name = '']) => {
@@ -166,9 +167,9 @@ const scheduleSetCommand: CommandFactory = (run) =>
       'after',
       `
 Examples:
-  quorate schedule set nightly --cron '0 3 * * *' --zone Europe/Berlin --kind command.run --payload @backup.json
-  quorate schedule set heartbeat --every 5m --kind http.request --payload '{"url": "https://example.net/ping"}' --overlap skip --missed skip
-  quorate schedule set nightly --cron '30 4 * * *'           # change only the run time and keep the job`,
+  quorate job schedule set nightly --cron '0 3 * * *' --zone Europe/Berlin --kind command.run --payload @backup.json
+  quorate job schedule set heartbeat --every 5m --kind http.request --payload '{"url": "https://example.net/ping"}' --overlap skip --missed skip
+  quorate job schedule set nightly --cron '30 4 * * *'           # change only the run time and keep the job`,
     )
     .action(
       run(async (session, options: SetOptions, [name = '']) => {
@@ -251,8 +252,11 @@ const toJobInput = ({ retry, timeoutMs, replica, ...job }: Schedule['job']): Put
 
 const scheduleShowCommand = defineShowCommand({
   description: 'Show the details of a schedule, including its last run and its next five run times.',
-  examples: ['quorate schedule show nightly', `quorate schedule show nightly --json | jq -r '.schedule.next[0]'`],
-  argument: ['<schedule>', 'schedule name, as shown by "quorate schedule list"'],
+  examples: [
+    'quorate job schedule show nightly',
+    `quorate job schedule show nightly --json | jq -r '.schedule.next[0]'`,
+  ],
+  argument: ['<schedule>', 'schedule name, as shown by "quorate job schedule list"'],
   options: [WATCH_OPTION],
   output: ScheduleOutputSchema,
   call: (api, { name }, callOptions) => api.schedules.get.query({ name }, callOptions),
@@ -264,9 +268,7 @@ export const scheduleCommand = defineCommandGroup(
   [
     scheduleListCommand,
     scheduleShowCommand,
-    scheduleSetCommand,
-    schedulePauseCommand,
-    scheduleResumeCommand,
+    withForms(scheduleSetCommand, [schedulePauseCommand, scheduleResumeCommand]),
     scheduleRunCommand,
     scheduleDeleteCommand,
   ],

@@ -1,4 +1,4 @@
-// Implements `quorate security-group`.
+// Implements `quorate network security-group`.
 
 import { securityGroupKind } from '@quorate/core/api/security-groups';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -12,8 +12,10 @@ import {
 } from '@quorate/core/networks/security-rules';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatGroup, formatGroups } from '../view/security-groups';
-import { type CommandFactory, defineCommand, defineCommandGroup, printResult } from './command';
+import { type CommandFactory, defineCommand, printResult } from './command';
+import { withLabelOptions } from './labels';
 import { defineResourceCommand } from './resource-commands';
 import { createResource, editResource } from './resource-requests';
 
@@ -26,9 +28,9 @@ const collect = (value: string, before: readonly string[] = []) => [...before, v
 
 const defineNamedCommand = (path: string, description: string, examples: readonly string[]): Command =>
   defineCommand(
-    path.replace('rule ', ''),
+    path.replace('set --', '--'),
     description,
-    examples.map((example) => `quorate security-group ${path} ${example}`),
+    examples.map((example) => `quorate network security-group ${path} ${example}`),
   ).argument('<name>', 'name of the security group');
 
 const withRuleOptions = (command: Command, suffix = ''): Command =>
@@ -107,7 +109,7 @@ const setCommand: CommandFactory = (run) =>
 const defineRuleCommand =
   (verb: string, description: string, edit: EditRules): CommandFactory =>
   (run) =>
-    withRuleOptions(defineNamedCommand(`rule ${verb}`, description, ["db --inbound 'icmp from network'"])).action(
+    withRuleOptions(defineNamedCommand(`set --${verb}`, description, ["db --inbound 'icmp from network'"])).action(
       run(async (session, options: RuleOptions, [name = '']) => {
         const edits = DIRECTIONS.flatMap((direction) =>
           (options[direction] ?? []).map((text) => ({ direction, rule: parseSecurityRule(text, direction) })),
@@ -120,7 +122,7 @@ const defineRuleCommand =
               spec[direction] ??
               rejectInput(
                 `security group ${name} does not restrict ${direction} traffic`,
-                `To allow only certain traffic, run "quorate security-group set ${name} --${direction} RULE".`,
+                `To allow only certain traffic, run "quorate network security-group set ${name} --${direction} RULE".`,
               );
             const text = formatSecurityRule(rule, direction);
             const index = rules.findIndex((other) => formatSecurityRule(other, direction) === text);
@@ -131,18 +133,18 @@ const defineRuleCommand =
       }),
     );
 
-const ruleCommand = defineCommandGroup('rule', 'Add or delete individual rules.', [
+const ruleForms = [
   defineRuleCommand('add', 'Add rules to a security group.', (rules, { rule, index }) =>
     index < 0 ? [...rules, rule] : rules,
   ),
-  defineRuleCommand('delete', 'Delete rules. Established connections stay open.', (rules, { text, index }) => {
+  defineRuleCommand('remove', 'Remove rules. Established connections stay open.', (rules, { text, index }) => {
     if (index >= 0) return rules.toSpliced(index, 1);
     throw new AppError('NOT_FOUND', {
       message: `the security group has no rule "${text}"`,
-      hint: 'Specify the rule as "quorate security-group show" prints it.',
+      hint: 'Specify the rule as "quorate network security-group show" prints it.',
     });
   }),
-]);
+];
 
 export const securityGroupCommand = defineResourceCommand(securityGroupKind, {
   description: 'Manage firewall rules for VMs.',
@@ -154,9 +156,7 @@ export const securityGroupCommand = defineResourceCommand(securityGroupKind, {
     derived.list,
     derived.show,
     createCommand,
-    setCommand,
-    ruleCommand,
-    derived.label,
+    withForms(withLabelOptions(securityGroupKind, setCommand), ruleForms),
     derived.delete,
   ],
 });

@@ -1,4 +1,4 @@
-// Implements `quorate session`, which lists and revokes users' dashboard sessions. The `session` parameter of the
+// Implements `quorate user session`, which lists and revokes users' dashboard sessions. The `session` parameter of the
 // handlers is unrelated: it is the state of the current CLI invocation.
 
 import { ListSessionsOutputSchema, RevokedSessionsSchema } from '@quorate/core/api/access';
@@ -11,8 +11,8 @@ const sessionListCommand = definePagedListCommand({
   description:
     'List the sessions of all users, newest first. Without the admin role, use --own to list your own sessions.',
   examples: [
-    'quorate session list',
-    `quorate session list --all --json | jq -r '.sessions[] | select(.userName == "grace").id'`,
+    'quorate user session list',
+    `quorate user session list --all --json | jq -r '.sessions[] | select(.userName == "grace").id'`,
   ],
   searchedFields: 'user, address, browser or ID',
   options: [['--own', 'list only your own sessions']],
@@ -24,10 +24,10 @@ const sessionListCommand = definePagedListCommand({
 
 const sessionRevokeCommand: CommandFactory = (run) =>
   defineCommand('revoke', 'Revoke a session. Its user must sign in again.', [
-    'quorate session revoke 4v0k8s1c2d',
-    'quorate session revoke 4v0k8s1c2d --yes',
+    'quorate user session revoke 4v0k8s1c2d',
+    'quorate user session revoke 4v0k8s1c2d --yes',
   ])
-    .argument('<id>', 'session ID, as shown by "quorate session list"')
+    .argument('<id>', 'session ID, as shown by "quorate user session list"')
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, options: { yes?: boolean }, [id = '']) => {

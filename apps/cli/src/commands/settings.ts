@@ -14,11 +14,12 @@ import { findClosestMatch } from '@quorate/kit/closest-match';
 import { Command } from 'commander';
 import type { z } from 'zod';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatClusterSettings, formatSettings, formatSettingsUpdate } from '../view/settings';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
 
 const settingsShowCommand: CommandFactory = (run) =>
-  new Command('show')
+  new Command('--local')
     .description('Show the versions, Raft timers and non-default settings of the connected replica.')
     .option('--all', 'include settings that have their default value')
     .addHelpText(
@@ -27,9 +28,9 @@ const settingsShowCommand: CommandFactory = (run) =>
 The values include the cluster settings. With --json, all settings are printed.
 
 Examples:
-  quorate settings show
-  quorate settings show --all
-  quorate settings show --json | jq -r '.settings[] | [.key, .value] | @tsv'`,
+  quorate settings list --local
+  quorate settings list --local --all
+  quorate settings list --local --json | jq -r '.settings[] | [.key, .value] | @tsv'`,
     )
     .action(
       run(async (session, options: { all?: boolean }) => {
@@ -93,10 +94,9 @@ const settingsUnsetCommand: CommandFactory = (run) =>
 
 export const settingsCommand: CommandFactory = (run) =>
   defineCommand('settings', 'Manage the cluster settings, and show the configuration of a replica.')
-    .addCommand(settingsListCommand(run))
+    .addCommand(withForms(settingsListCommand, [settingsShowCommand])(run))
     .addCommand(settingsSetCommand(run))
-    .addCommand(settingsUnsetCommand(run))
-    .addCommand(settingsShowCommand(run));
+    .addCommand(settingsUnsetCommand(run));
 
 const updateSettings = async (session: Session, input: z.input<typeof UpdateSettingsInputSchema>): Promise<void> => {
   validateInput(UpdateSettingsInputSchema, input);

@@ -1,4 +1,4 @@
-// Implements `quorate site`, which prepares for the loss of all hosts and recovers from it.
+// Implements `quorate cluster site`, which prepares for the loss of all hosts and recovers from it.
 
 import {
   RestoreSiteInputSchema,
@@ -59,7 +59,7 @@ const formatStatus = ({ location, unreachableNodes, items }: SiteStatus, { termi
 
 const statusCommand: CommandFactory = (run) =>
   defineCommand('status', 'List the files, images and VMs with their backups in the object store.', [
-    'quorate site status',
+    'quorate cluster site status',
   ]).action(
     run(async (session) => {
       const status = await getStatus(await session.connect());
@@ -71,7 +71,7 @@ const uploadCommand: CommandFactory = (run) =>
   defineCommand(
     'upload',
     'Upload new files and images to the object store now. Quorate also does this automatically.',
-    ['quorate site upload'],
+    ['quorate cluster site upload'],
   )
     .option(...NO_WAIT_OPTION)
     .action(
@@ -114,7 +114,7 @@ const restoreCommand: CommandFactory = (run) =>
   defineCommand(
     'restore',
     'Restore all missing files, images and VMs from the object store. Each VM keeps its identity. Run this command after "quorated restore --from-bucket", when the new nodes have joined. Requires the admin role.',
-    ['quorate site restore', 'quorate site restore --fallback-pool local --no-start'],
+    ['quorate cluster site restore', 'quorate cluster site restore --fallback-pool local --no-start'],
   )
     .option('--fallback-pool <pool>', 'storage pool for the disks whose own pool is unavailable')
     .option(...COPY_FIRST_OPTION)
@@ -125,7 +125,7 @@ const restoreCommand: CommandFactory = (run) =>
     .option(...NO_WAIT_OPTION)
     .action(run(restore));
 
-/** `quorate site`: shows what would survive the loss of all hosts, and restores it. */
+/** `quorate cluster site`: shows what would survive the loss of all hosts, and restores it. */
 export const siteCommand: CommandFactory = defineCommandGroup(
   'site',
   'Recover files, images and VMs after the loss of all hosts.',

@@ -1,4 +1,4 @@
-/** The `quorate ssh-key` commands, which manage the caller's saved SSH public keys. */
+/** The `quorate account ssh-key` commands, which manage the caller's saved SSH public keys. */
 import {
   CreateSshKeyInputSchema,
   ListSshKeysOutputSchema,
@@ -10,7 +10,7 @@ import { parseAuthorizedKey } from '@quorate/core/vms/authorized-keys';
 import { type Column, formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { defineDeleteCommand, defineListCommand } from './declared-commands';
-import { defineShowManifestCommand } from './manifest-export';
+import { withManifestByName } from './manifest-export';
 import { readSshKeys } from './vm-cloud-init';
 
 const NAME_ARGUMENT = ['<name>', 'name of the key'] as const;
@@ -24,25 +24,25 @@ const COLUMNS: readonly Column<SshKey>[] = [
 
 const listCommand = defineListCommand({
   description: 'List your saved SSH keys.',
-  examples: ['quorate ssh-key list'],
+  examples: ['quorate account ssh-key list'],
   output: ListSshKeysOutputSchema,
   call: (api, _input, callOptions) => api.sshKeys.list.query(undefined, callOptions),
   format: ({ keys }, { terminal }) =>
     keys.length === 0
-      ? 'You have no saved SSH keys. To save a key, run "quorate ssh-key create NAME FILE".\n'
+      ? 'You have no saved SSH keys. To save a key, run "quorate account ssh-key create NAME FILE".\n'
       : formatTable(COLUMNS, keys, terminal),
 });
 
 const createCommand: CommandFactory = (run) =>
   defineCommand('create', 'Save an SSH public key. Your new VMs get your saved keys unless you specify other keys.', [
-    'quorate ssh-key create laptop ~/.ssh/id_ed25519.pub',
+    'quorate account ssh-key create laptop ~/.ssh/id_ed25519.pub',
   ])
     .argument(...NAME_ARGUMENT)
     .argument('<file>', 'file with one SSH public key, or the key')
     .action(
       run(async (session, _options, [name = '', file = '']) => {
         const publicKey = (await readSshKeys(file)).join('\n');
-        const input = validateInput(CreateSshKeyInputSchema, { name, publicKey }, 'ssh-key create');
+        const input = validateInput(CreateSshKeyInputSchema, { name, publicKey }, 'account ssh-key create');
         const key = await (await session.connect()).request(SshKeySchema, (api, callOptions) =>
           api.sshKeys.create.mutate(input, callOptions),
         );
@@ -52,7 +52,7 @@ const createCommand: CommandFactory = (run) =>
 
 const deleteCommand = defineDeleteCommand({
   description: 'Delete a saved SSH key. Existing VMs keep the key.',
-  examples: ['quorate ssh-key delete laptop'],
+  examples: ['quorate account ssh-key delete laptop'],
   argument: NAME_ARGUMENT,
   nameSchema: NamedSshKeySchema,
   output: NamedSshKeySchema,
@@ -62,8 +62,7 @@ const deleteCommand = defineDeleteCommand({
 });
 
 export const sshKeyCommand = defineCommandGroup('ssh-key', 'Manage the SSH keys for your new VMs.', [
-  listCommand,
-  defineShowManifestCommand('SSHKey', 'an SSH key', 'laptop'),
+  withManifestByName('SSHKey', listCommand),
   createCommand,
   deleteCommand,
 ]);

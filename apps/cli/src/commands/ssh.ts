@@ -1,4 +1,4 @@
-// Implements `quorate ssh` and `quorate ssh-config`, which connect the user's own OpenSSH client to VMs through the API.
+// Implements `quorate ssh` and `quorate ssh --config`, which connect the user's own OpenSSH client to VMs through the API.
 
 import { ListVmsOutputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -14,11 +14,12 @@ import {
   getVmSshOptions,
   SSH_DOMAIN,
 } from '../ssh-options';
+import { withForms } from '../usage/forms';
 import { type CommandFactory, defineCommand, ExitStatus, printResult, validateInput } from './command';
 import { MAX_PAGE_SIZE } from './paging';
 import { getResource } from './resource-requests';
 
-export const sshCommand: CommandFactory = (run) =>
+const logInCommand: CommandFactory = (run) =>
   defineCommand(
     'ssh',
     'Log in to a VM with your own SSH client, through the API. The exit status is that of the SSH client.',
@@ -68,11 +69,11 @@ export const DOMAIN_OPTION = [
   'suffix of the host names; use a different one for each cluster',
 ] as const;
 
-export const sshConfigCommand: CommandFactory = (run) =>
+const sshConfigCommand: CommandFactory = (run) =>
   defineCommand(
-    'ssh-config',
+    '--config',
     'Print an OpenSSH configuration with which ssh, scp, rsync and Ansible reach each VM as NAME.quorate.',
-    ['quorate ssh-config', 'quorate ssh-config --context staging --domain staging'],
+    ['quorate ssh --config', 'quorate ssh --config --context staging --domain staging'],
   )
     .option(...DOMAIN_OPTION, SSH_DOMAIN)
     .action(
@@ -94,7 +95,7 @@ export const sshConfigCommand: CommandFactory = (run) =>
     );
 
 const CONFIG_HEADER = `# Save this output as ~/.ssh/quorate.conf, and add "Include quorate.conf" at the top of ~/.ssh/config.
-# Run "quorate ssh-config" again after you create VMs, to update their default users and host key names.
+# Run "quorate ssh --config" again after you create VMs, to update their default users and host key names.
 `;
 
 const formatHost = ({ host, options }: { readonly host: string; readonly options: Record<string, string> }): string =>
@@ -110,3 +111,5 @@ export const listAllVms = async (
   );
   return nextCursor === null ? items : [...items, ...(await listAllVms(client, { ...query, cursor: nextCursor }))];
 };
+
+export const sshCommand = withForms(logInCommand, [sshConfigCommand]);

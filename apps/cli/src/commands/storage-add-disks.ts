@@ -35,7 +35,7 @@ const NEXT_STEPS = [
   'Replicated storage is ready, and new VMs use it by default.',
   '',
   'Next steps:',
-  '  1. Save the recovery kit again:  quorate recovery-kit create --to FILE',
+  '  1. Save the recovery kit again:  quorate cluster recovery-kit create --to FILE',
   '  2. Move existing VMs to it:      quorate storage move-vms',
 ];
 
@@ -187,7 +187,7 @@ const enable = async (session: Session, options: Options): Promise<void> => {
   if (status.state === 'enabled' || status.state === 'detached')
     throw new AppError('CONFLICT', {
       message: 'the hosts already run replicated storage',
-      hint: `Run "quorate storage ${status.state === 'enabled' ? 'add-disk" to add disks' : 'attach" to use it'}.`,
+      hint: `Run "quorate storage ${status.state === 'enabled' ? 'add-disk" to add disks' : 'enable --attach" to use it'}.`,
     });
   const isResuming = status.state === 'incomplete' && options.disk === undefined && !options.dryRun;
   const running = isResuming ? await findRunningTask(session, status) : null;

@@ -26,7 +26,7 @@ export const readEnabledStatus = async (session: Session): Promise<StorageStatus
   if (status.state === 'enabled') return status;
   throw new AppError('STORAGE_NOT_ENABLED', {
     message: `replicated storage is ${status.state}`,
-    hint: `Run "quorate storage ${status.state === 'detached' ? 'attach' : 'enable'}" first.`,
+    hint: `Run "quorate storage ${status.state === 'detached' ? 'enable --attach' : 'enable'}" first.`,
   });
 };
 

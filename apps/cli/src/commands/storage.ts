@@ -1,4 +1,5 @@
 /** Implements `quorate storage`, which manages the Ceph cluster that Quorate runs on the hosts' own disks. */
+
 import {
   AttachStorageInputSchema,
   DEFAULT_STORAGE_POOL,
@@ -9,8 +10,9 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { type StorageStatus, StorageStatusSchema } from '@quorate/core/storage/schemas';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
+import { defineChoiceCommand, withForms } from '../usage/forms';
 import { formatLines, formatStorageStatus } from '../view/storage';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
 import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
 import { addDiskCommand, enableCommand, replaceDiskCommand } from './storage-add-disks';
 import { moveVmsCommand } from './storage-move-vms';
@@ -96,7 +98,7 @@ const removeDiskCommand: CommandFactory = (run) =>
     );
 
 const keepDiskCommand: CommandFactory = (run) =>
-  defineCommand('keep-disk', 'Cancel the removal of a disk.', ['quorate storage keep-disk 4'])
+  defineCommand('--cancel', 'Cancel the removal of a disk.', ['quorate storage remove-disk --cancel 4'])
     .argument(...DISK_ARGUMENT)
     .action(
       run(async (session, _, [value = '']) => {
@@ -138,14 +140,14 @@ const removeHostCommand: CommandFactory = (run) =>
     );
 
 const restartDaemonCommand: CommandFactory = (run) =>
-  defineCommand('restart-daemon', 'Restart a Ceph daemon, unless the storage would stop working without it.', [
-    'quorate storage restart-daemon osd.4',
-    'quorate storage restart-daemon mon.n2',
+  defineCommand('--restart-daemon', 'Restart a Ceph daemon, unless the storage would stop working without it.', [
+    'quorate storage repair --restart-daemon osd.4',
+    'quorate storage repair --restart-daemon mon.n2',
   ])
     .argument('<daemon>', 'osd.NUMBER for a disk, mon.HOST for a monitor, or mgr.HOST for a manager')
     .action(
       run(async (session, _, [daemon = '']) => {
-        const input = validateInput(RestartDaemonInputSchema, { daemon }, 'storage restart-daemon');
+        const input = validateInput(RestartDaemonInputSchema, { daemon }, 'storage repair --restart-daemon');
         const status = await requestStatus(session, (api, call) => api.storage.restartDaemon.mutate(input, call));
         printStatus(session, status, [`Restarting ${daemon}. Follow it with "quorate storage status --watch".`]);
       }),
@@ -153,9 +155,9 @@ const restartDaemonCommand: CommandFactory = (run) =>
 
 const attachCommand: CommandFactory = (run) =>
   defineCommand(
-    'attach',
+    '--attach',
     'Use the Ceph cluster that the hosts already run, such as after the restore of an older cluster backup. No data is changed.',
-    ['quorate storage attach'],
+    ['quorate storage enable --attach'],
   )
     .option('--pool <name>', `name that the storage pool had (default: ${DEFAULT_STORAGE_POOL})`)
     .action(
@@ -172,20 +174,20 @@ const setReserve = (isReleased: boolean, message: string) => async (session: Ses
 };
 
 const releaseReserveCommand: CommandFactory = (run) =>
-  defineCommand('release-reserve', 'Let a full pool use 2% more of each disk, so that you can free space.', [
-    'quorate storage release-reserve',
+  defineCommand('--release-reserve', 'Let a full pool use 2% more of each disk, so that you can free space.', [
+    'quorate storage repair --release-reserve',
   ]).action(
     run(
       setReserve(
         true,
-        'Released the reserve. Free space or add disks now, and then run "quorate storage restore-reserve".',
+        'Released the reserve. Free space or add disks now, and then run "quorate storage repair --restore-reserve".',
       ),
     ),
   );
 
 const restoreReserveCommand: CommandFactory = (run) =>
-  defineCommand('restore-reserve', 'Keep the reserve free again, after you have freed space or added disks.', [
-    'quorate storage restore-reserve',
+  defineCommand('--restore-reserve', 'Keep the reserve free again, after you have freed space or added disks.', [
+    'quorate storage repair --restore-reserve',
   ]).action(run(setReserve(false, 'Restored the reserve.')));
 
 const acknowledge = async (session: Session): Promise<void> => {
@@ -199,22 +201,23 @@ const acknowledge = async (session: Session): Promise<void> => {
 };
 
 const acknowledgeCommand: CommandFactory = (run) =>
-  defineCommand('acknowledge', 'Accept that the installed Ceph release is no longer supported upstream.', [
-    'quorate storage acknowledge',
+  defineCommand('--accept-unsupported', 'Accept that the installed Ceph release is no longer supported upstream.', [
+    'quorate storage repair --accept-unsupported',
   ]).action(run(acknowledge));
 
-export const storageCommand = defineCommandGroup('storage', "Manage replicated storage on the hosts' own disks.", [
+/** The subcommands of `quorate storage` for Ceph on the hosts' own disks. */
+export const replicatedStorageCommands: readonly CommandFactory[] = [
   statusCommand,
-  enableCommand,
+  withForms(enableCommand, [attachCommand]),
   moveVmsCommand,
   addDiskCommand,
   replaceDiskCommand,
-  removeDiskCommand,
-  keepDiskCommand,
+  withForms(removeDiskCommand, [keepDiskCommand]),
   removeHostCommand,
-  restartDaemonCommand,
-  attachCommand,
-  releaseReserveCommand,
-  restoreReserveCommand,
-  acknowledgeCommand,
-]);
+  defineChoiceCommand('repair', 'Resolve a problem of replicated storage.', [
+    restartDaemonCommand,
+    releaseReserveCommand,
+    restoreReserveCommand,
+    acknowledgeCommand,
+  ]),
+];

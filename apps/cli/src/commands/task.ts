@@ -2,6 +2,7 @@
 
 import { StartOperationInputSchema, TaskListSchema, TaskSchema } from '@quorate/core/api/tasks';
 import { AppError } from '@quorate/core/errors/app-error';
+import { withForms } from '../usage/forms';
 import { formatTask, formatTasks } from '../view/task';
 import { type CommandFactory, defineCommand, defineCommandGroup, validateInput } from './command';
 import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';
@@ -42,8 +43,8 @@ const showCommand = defineShowCommand({
 });
 
 const waitCommand: CommandFactory = (run) =>
-  defineCommand('wait', 'Print the progress of a task until it pauses, stops or ends.', [
-    'quorate task wait host.update',
+  defineCommand('--wait', 'Print the progress of a task until it pauses, stops or ends.', [
+    'quorate task show --wait host.update',
   ])
     .argument(...TASK_ARGUMENT)
     .action(
@@ -118,5 +119,5 @@ const cancelCommand: CommandFactory = (run) =>
 export const taskCommand = defineCommandGroup(
   'task',
   'Follow, cancel and resume long operations, restores and VM tasks.',
-  [listCommand, showCommand, waitCommand, startCommand, resumeCommand, cancelCommand],
+  [listCommand, withForms(showCommand, [waitCommand]), startCommand, resumeCommand, cancelCommand],
 );

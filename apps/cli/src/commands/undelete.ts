@@ -13,8 +13,8 @@ import { formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
 
 export const deletedBackupsCommand: CommandFactory = (run) =>
-  defineCommand('deleted', 'List the deleted cluster backups that can be undeleted.', [
-    'quorate backup deleted',
+  defineCommand('--deleted', 'List the deleted cluster backups that can be undeleted.', [
+    'quorate cluster backup list --deleted',
   ]).action(
     run(async (session) => {
       const list = await (await session.connect()).request(ListDeletedSnapshotsOutputSchema, (api, callOptions) =>
@@ -40,10 +40,10 @@ export const deletedBackupsCommand: CommandFactory = (run) =>
   );
 
 export const undeleteBackupCommand: CommandFactory = (run) =>
-  defineCommand('undelete', 'Undelete a cluster backup during its recovery period. Requires the admin role.', [
-    'quorate backup undelete quorate-20260606T031500Z.db',
+  defineCommand('--undo', 'Undelete a cluster backup during its recovery period. Requires the admin role.', [
+    'quorate cluster backup delete --undo quorate-20260606T031500Z.db',
   ])
-    .argument('<backup>', 'backup name, as shown by "quorate backup deleted"')
+    .argument('<backup>', 'backup name, as shown by "quorate cluster backup list --deleted"')
     .action(
       run(async (session, _options, [name = '']) => {
         const input = validateInput(SnapshotInputSchema, { name });
@@ -59,11 +59,11 @@ export const undeleteBackupCommand: CommandFactory = (run) =>
     );
 
 export const undeleteVmBackupCommand: CommandFactory = (run) =>
-  defineCommand('undelete', 'Undelete a VM backup during its recovery period.', ['quorate vm backup undelete "$ID"'])
-    .argument('<id>', 'ID of the VM backup (see "quorate vm backup list --deleted")')
+  defineCommand('--undo', 'Undelete a VM backup during its recovery period.', ['quorate backup delete --undo "$ID"'])
+    .argument('<id>', 'ID of the VM backup (see "quorate backup list --deleted")')
     .action(
       run(async (session, _options, [id = '']) => {
-        const input = validateInput(OneVmBackupSchema, { id }, 'vm backup undelete');
+        const input = validateInput(OneVmBackupSchema, { id }, 'backup delete --undo');
         const backup = await (await session.connect()).request(VmBackupSchema, (api, callOptions) =>
           api.vmBackups.undelete.mutate(input, callOptions),
         );

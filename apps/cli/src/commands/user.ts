@@ -7,6 +7,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
+import { withForms } from '../usage/forms';
 import { formatGeneratedPassword, formatUser, formatUsers } from '../view/access';
 import {
   type CommandFactory,
@@ -18,6 +19,7 @@ import {
 } from './command';
 import { definePagedListCommand } from './declared-commands';
 import { createProjectRoleOption, parseRoleOptions, type RoleOptions } from './role-options';
+import { sessionCommand } from './session';
 import { showSecret } from './show-secret';
 
 const PAGE_SIZE = 200;
@@ -173,8 +175,8 @@ const userShowCommand: CommandFactory = (run) =>
     );
 
 const userUnlockCommand: CommandFactory = (run) =>
-  defineCommand('unlock', 'Unlock an account that was locked after too many failed sign-in attempts.', [
-    'quorate user unlock grace',
+  defineCommand('--unlock', 'Unlock an account that was locked after too many failed sign-in attempts.', [
+    'quorate user set --unlock grace',
   ])
     .argument('<user>', 'username or ID, as shown by "quorate user list"')
     .action(
@@ -233,8 +235,8 @@ export const userCommand = defineCommandGroup('user', 'Manage user accounts and 
   userListCommand,
   userCreateCommand,
   userShowCommand,
-  userUpdateCommand,
+  withForms(userUpdateCommand, [userUnlockCommand]),
   userDeleteCommand,
   userResetPasswordCommand,
-  userUnlockCommand,
+  sessionCommand,
 ]);

@@ -1,4 +1,4 @@
-// Implements `quorate vm activity`.
+// Implements `quorate vm show --activity`.
 
 import { type VmActivity, type VmActivityItem, VmActivitySchema } from '@quorate/core/api/vm-activity';
 import { formatTime } from '@quorate/core/text/format';
@@ -29,12 +29,15 @@ const formatActivity = ({ items, nextCursor, isIncomplete }: VmActivity): string
   ].join('');
 };
 
-/** The `quorate vm activity` command. */
+/** The `quorate vm show --activity` command. */
 export const vmActivityCommand: CommandFactory = (run) =>
-  withPaging(defineCommand('activity', "List who changed a VM and how, with the VM's jobs and events, newest first."))
+  withPaging(defineCommand('--activity', "List who changed a VM and how, with the VM's jobs and events, newest first."))
     .argument('<name>', 'name of the VM')
     .option('--requests', 'show only what users have requested')
-    .addHelpText('after', '\nExamples:\n  quorate vm activity web1\n  quorate vm activity web1 --requests --all')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  quorate vm show --activity web1\n  quorate vm show --activity web1 --requests --all',
+    )
     .action(
       run(async (session, options: ListOptions & { readonly requests?: boolean }, [name = '']) => {
         const client = await session.connect();

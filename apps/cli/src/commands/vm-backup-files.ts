@@ -1,4 +1,4 @@
-// Implements `quorate vm backup files`, which lists and downloads the files in a VM backup.
+// Implements `quorate backup files`, which lists and downloads the files in a VM backup.
 
 import { createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
@@ -20,7 +20,7 @@ import { type CommandFactory, defineCommand, defineCommandGroup, printResult, va
 import { OVERWRITE_OPTION, requireWritableOutput, toTemporaryPath } from './output-file';
 import { type ListOptions, MAX_PAGE_SIZE, printPages } from './paging';
 
-const ID_ARGUMENT = ['<id>', 'ID of the VM backup (see "quorate vm backup list")'] as const;
+const ID_ARGUMENT = ['<id>', 'ID of the VM backup (see "quorate backup list")'] as const;
 
 /** Repeats the request until the backup is open. Each request waits on the replica. */
 const browse = async (
@@ -28,7 +28,7 @@ const browse = async (
   client: QuorateClient,
   input: z.input<typeof BrowseVmBackupInputSchema>,
 ): Promise<GuestListing> => {
-  validateInput(BrowseVmBackupInputSchema, input, 'vm backup files');
+  validateInput(BrowseVmBackupInputSchema, input, 'backup files');
   for (let attempt = 1; ; attempt += 1) {
     const { listing } = await client.request(BrowseVmBackupOutputSchema, (api, callOptions) =>
       api.vmBackups.browse.mutate(input, callOptions),
@@ -72,8 +72,8 @@ const formatListing = ({ kind, fileSystems, files, total, nextCursor }: GuestLis
 
 const listCommand: CommandFactory = (run) =>
   defineCommand('list', 'List the file systems or a directory in a VM backup.', [
-    'quorate vm backup files list "$ID"',
-    'quorate vm backup files list "$ID" /disk0p1/etc --all',
+    'quorate backup files list "$ID"',
+    'quorate backup files list "$ID" /disk0p1/etc --all',
   ])
     .argument(...ID_ARGUMENT)
     .argument('[directory]', 'directory to list, starting with the name of its file system (default: "/")')
@@ -93,8 +93,8 @@ const listCommand: CommandFactory = (run) =>
 
 const downloadCommand: CommandFactory = (run) =>
   defineCommand('download', 'Download a file from a VM backup, or a directory as a tar archive.', [
-    'quorate vm backup files download "$ID" /disk0p1/etc/hosts',
-    'quorate vm backup files download "$ID" /disk0p1/var/www --to www.tar',
+    'quorate backup files download "$ID" /disk0p1/etc/hosts',
+    'quorate backup files download "$ID" /disk0p1/var/www --to www.tar',
   ])
     .argument(...ID_ARGUMENT)
     .argument('<source>', 'file or directory in the backup, starting with the name of its file system')

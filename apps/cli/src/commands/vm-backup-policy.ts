@@ -1,4 +1,4 @@
-// Implements `quorate vm backup policy` and `quorate vm backup status`.
+// Implements `quorate backup policy` and `quorate backup list --by-vm`.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -13,10 +13,11 @@ import { describePolicyRetention, describePolicyRun } from '@quorate/core/descri
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { createProgressDisplay } from '../view/progress';
 import { formatCoverage, formatPolicies, formatPolicy } from '../view/vm-backup-policies';
 import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
-import { SELECTOR_OPTION } from './labels';
+import { SELECTOR_OPTION, withLabelOptions } from './labels';
 import { type ListOptions, printPages, withPaging } from './paging';
 import { defineResourceCommand } from './resource-commands';
 import { createResource, editResource, getResource } from './resource-requests';
@@ -42,7 +43,7 @@ const definePolicyCommand = (verb: string, description: string, examples = ['nig
   defineCommand(
     verb,
     description,
-    examples.map((args) => `quorate vm backup policy ${verb} ${args}`),
+    examples.map((args) => `quorate backup policy ${verb} ${args}`),
   ).argument('<policy>', 'name of the VM backup policy');
 
 const withSpecOptions = (command: Command): Command =>
@@ -132,9 +133,9 @@ const setCommand: CommandFactory = (run) =>
 const definePauseCommand =
   (verb: 'pause' | 'resume', description: string): CommandFactory =>
   (run) =>
-    definePolicyCommand(verb, description).action(
-      run((session, _options, [name = '']) => editPolicy(session, name, { paused: verb === 'pause' })),
-    );
+    defineCommand(`--${verb}`, description, [`quorate backup policy set nightly --${verb}`])
+      .argument('<policy>', 'name of the policy')
+      .action(run((session, _options, [name = '']) => editPolicy(session, name, { paused: verb === 'pause' })));
 
 /** Prints the progress of a policy's latest run, and returns the policy when all of its backup jobs have finished. */
 const waitForRun = async (session: Session, name: string) => {
@@ -160,7 +161,7 @@ const runCommand: CommandFactory = (run) =>
     .option(...NO_WAIT_OPTION)
     .action(
       run(async (session, { wait }: TaskOptions, [name = '']) => {
-        const input = validateInput(vmBackupPolicyKind.namedSchema, { name }, 'vm backup policy run');
+        const input = validateInput(vmBackupPolicyKind.namedSchema, { name }, 'backup policy run');
         const client = await session.connect();
         const task = await client.request(RunVmBackupPolicyOutputSchema, (api, callOptions) =>
           api.vmBackupPolicies.run.mutate(input, callOptions),
@@ -172,7 +173,7 @@ const runCommand: CommandFactory = (run) =>
         if (failure !== undefined)
           throw new AppError('JOB_FAILED', {
             message: `the backup of VM ${failure.vm} failed: ${failure.message}`,
-            hint: `Run "quorate vm backup policy show ${name}" to see the results for the other VMs.`,
+            hint: `Run "quorate backup policy show ${name}" to see the results for the other VMs.`,
           });
         printResult(session, policy, () => formatPolicy(policy, session.terminal));
       }),
@@ -180,7 +181,7 @@ const runCommand: CommandFactory = (run) =>
 
 export const vmBackupPolicyCommand = defineResourceCommand(vmBackupPolicyKind, {
   description:
-    'Manage VM backup policies, which back up VMs on a schedule. For cluster backups, use "quorate backup policy".',
+    'Manage VM backup policies, which back up VMs on a schedule. For cluster backups, use "quorate cluster backup policy".',
   formatList: (policies, { terminal }) => formatPolicies(policies, terminal),
   formatDetails: (policy, { terminal }) => formatPolicy(policy, terminal),
   list: { description: 'List the VM backup policies with their next run and last result.' },
@@ -197,10 +198,10 @@ export const vmBackupPolicyCommand = defineResourceCommand(vmBackupPolicyKind, {
     derived.list,
     derived.show,
     createCommand,
-    setCommand,
-    derived.label,
-    definePauseCommand('pause', 'Pause a VM backup policy. Backups that are already queued still run.'),
-    definePauseCommand('resume', 'Resume a paused VM backup policy at its next scheduled time.'),
+    withForms(withLabelOptions(vmBackupPolicyKind, setCommand), [
+      definePauseCommand('pause', 'Pause a VM backup policy. Backups that are already queued still run.'),
+      definePauseCommand('resume', 'Resume a paused VM backup policy at its next scheduled time.'),
+    ]),
     runCommand,
     derived.delete,
   ],
@@ -208,9 +209,9 @@ export const vmBackupPolicyCommand = defineResourceCommand(vmBackupPolicyKind, {
 
 export const vmBackupStatusCommand: CommandFactory = (run) =>
   withPaging(
-    defineCommand('status', 'Show the latest backup and the backup policies of each VM.', [
-      'quorate vm backup status',
-      'quorate vm backup status --without backup',
+    defineCommand('--by-vm', 'Show the latest backup and the backup policies of each VM.', [
+      'quorate backup list --by-vm',
+      'quorate backup list --by-vm --without backup',
     ]),
   )
     .option(...SELECTOR_OPTION)

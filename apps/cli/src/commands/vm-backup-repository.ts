@@ -1,4 +1,4 @@
-// Implements `quorate vm backup repository`, which manages the restic repositories that store VM backups.
+// Implements `quorate backup repository`, which manages the restic repositories that store VM backups.
 
 import {
   type BackupRepository,
@@ -8,12 +8,13 @@ import {
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
 import { z } from 'zod';
+import { withForms } from '../usage/forms';
 import { formatBytes, formatTimeAgo } from '../view/format';
 import { formatTable } from '../view/table';
 import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { followTask, NO_WAIT_OPTION, type TaskOptions } from './vm-task';
 
-const ID_ARGUMENT = ['<id>', 'ID of the repository (see "quorate vm backup repository list")'] as const;
+const ID_ARGUMENT = ['<id>', 'ID of the repository (see "quorate backup repository list")'] as const;
 const PruneResultSchema = z.object({ id: z.string(), freedBytes: z.number(), sizeBytes: z.number() });
 
 /** Formats the location of a backup or a repository. */
@@ -22,7 +23,7 @@ export const formatLocation = ({ place }: Pick<BackupRepository, 'place'>): stri
 
 const listCommand: CommandFactory = (run) =>
   defineCommand('list', 'List the backup repositories with their size and last check.', [
-    'quorate vm backup repository list',
+    'quorate backup repository list',
   ]).action(
     run(async (session) => {
       const client = await session.connect();
@@ -55,14 +56,14 @@ const listCommand: CommandFactory = (run) =>
 
 const checkCommand: CommandFactory = (run) =>
   defineCommand('check', 'Check a repository for errors. Backups and restores wait until the check has finished.', [
-    'quorate vm backup repository check "$ID" --read-data',
+    'quorate backup repository check "$ID" --read-data',
   ])
     .argument(...ID_ARGUMENT)
     .option('--read-data', 'read and verify all data, in addition to the structure')
     .option(...NO_WAIT_OPTION)
     .action(
       run(async (session, { wait, readData = false }: TaskOptions & { readonly readData?: boolean }, [id = '']) => {
-        validateInput(OneBackupRepositorySchema, { id }, 'vm backup repository check');
+        validateInput(OneBackupRepositorySchema, { id }, 'backup repository check');
         const client = await session.connect();
         const task = await client.request(VmBackupTaskSchema, (api, callOptions) =>
           api.vmBackupRepositories.check.mutate({ id, readData }, callOptions),
@@ -77,13 +78,13 @@ const checkCommand: CommandFactory = (run) =>
 
 const pruneCommand: CommandFactory = (run) =>
   defineCommand('prune', 'Free the space of deleted backups now. Quorate also does this automatically within a day.', [
-    'quorate vm backup repository prune "$ID"',
+    'quorate backup repository prune "$ID"',
   ])
     .argument(...ID_ARGUMENT)
     .option(...NO_WAIT_OPTION)
     .action(
       run(async (session, { wait }: TaskOptions, [id = '']) => {
-        validateInput(OneBackupRepositorySchema, { id }, 'vm backup repository prune');
+        validateInput(OneBackupRepositorySchema, { id }, 'backup repository prune');
         const client = await session.connect();
         const task = await client.request(VmBackupTaskSchema, (api, callOptions) =>
           api.vmBackupRepositories.prune.mutate({ id }, callOptions),
@@ -97,14 +98,14 @@ const pruneCommand: CommandFactory = (run) =>
 
 const exportPasswordCommand: CommandFactory = (run) =>
   defineCommand(
-    'export-password',
+    'password',
     'Print the password of a repository, for use with restic. The password decrypts all backups in the repository. Requires the admin role.',
-    ['quorate vm backup repository export-password "$ID"'],
+    ['quorate backup repository password "$ID"'],
   )
     .argument(...ID_ARGUMENT)
     .action(
       run(async (session, _options, [id = '']) => {
-        validateInput(OneBackupRepositorySchema, { id }, 'vm backup repository export-password');
+        validateInput(OneBackupRepositorySchema, { id }, 'backup repository password');
         const client = await session.connect();
         const result = await client.request(BackupRepositoryPasswordSchema, (api, callOptions) =>
           api.vmBackupRepositories.exportPassword.mutate({ id }, callOptions),
@@ -115,28 +116,28 @@ const exportPasswordCommand: CommandFactory = (run) =>
 
 const changePasswordCommand: CommandFactory = (run) =>
   defineCommand(
-    'change-password',
+    '--change',
     'Replace the password of a repository with a new random password. Exported passwords stop working. A stolen master key is not revoked. Requires the admin role.',
-    ['quorate vm backup repository change-password "$ID"'],
+    ['quorate backup repository password --change "$ID"'],
   )
     .argument(...ID_ARGUMENT)
     .option(...NO_WAIT_OPTION)
     .action(
       run(async (session, { wait }: TaskOptions, [id = '']) => {
-        validateInput(OneBackupRepositorySchema, { id }, 'vm backup repository change-password');
+        validateInput(OneBackupRepositorySchema, { id }, 'backup repository password --change');
         const client = await session.connect();
         const task = await client.request(VmBackupTaskSchema, (api, callOptions) =>
           api.vmBackupRepositories.changePassword.mutate({ id }, callOptions),
         );
         if (wait) await followTask(session, client, task.jobId);
-        const summary = `Changed the password of repository ${id}. To export it, run "quorate vm backup repository export-password ${id}".\n`;
+        const summary = `Changed the password of repository ${id}. To export it, run "quorate backup repository password ${id}".\n`;
         printResult(session, task, () => (wait ? summary : `${task.jobId}\n`));
       }),
     );
 
-/** The `quorate vm backup repository` command group. */
+/** The `quorate backup repository` command group. */
 export const repositoryCommand = defineCommandGroup(
   'repository',
   'Manage the restic repositories that store VM backups.',
-  [listCommand, checkCommand, pruneCommand, exportPasswordCommand, changePasswordCommand],
+  [listCommand, checkCommand, pruneCommand, withForms(exportPasswordCommand, [changePasswordCommand])],
 );

@@ -1,4 +1,4 @@
-// Implements `quorate vm backup`, which creates, verifies, restores and deletes copies of a VM's disks.
+// Implements `quorate backup`, which creates, verifies, restores and deletes copies of a VM's disks.
 
 import {
   BACKUP_DAMAGE_TEXTS,
@@ -24,6 +24,7 @@ import { type Command, Option } from 'commander';
 import { z } from 'zod';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
+import { withForms } from '../usage/forms';
 import { formatBytes, formatTimeAgo, formatTimestamp } from '../view/format';
 import { formatKeyValues, formatTable } from '../view/table';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
@@ -31,18 +32,14 @@ import { undeleteVmBackupCommand } from './undelete';
 import { vmBackupFilesCommand } from './vm-backup-files';
 import { vmBackupPolicyCommand, vmBackupStatusCommand } from './vm-backup-policy';
 import { formatLocation, repositoryCommand } from './vm-backup-repository';
-import {
-  COPY_FIRST_OPTION,
-  describeBackgroundCopy,
-  undoRestoreCommand,
-  waitForRestoreCommand,
-} from './vm-instant-restore';
+import { COPY_FIRST_OPTION, describeBackgroundCopy, undoRestoreCommand } from './vm-instant-restore';
 import { createInPlaceOption, type InPlaceOptions, restoreInPlace } from './vm-restore-in-place';
+import { forEachVm } from './vm-selection';
 import { followTask, NO_WAIT_OPTION, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
 type PlacementOptions = TaskOptions & { readonly node?: string; readonly pool?: string };
 
-const ID_ARGUMENT = ['<id>', 'ID of the VM backup (see "quorate vm backup list")'] as const;
+const ID_ARGUMENT = ['<id>', 'ID of the VM backup (see "quorate backup list")'] as const;
 const DeleteResultSchema = z.object({ isDataKept: z.boolean(), recoverableUntil: z.string().nullish() });
 const OUTCOME_LABELS = { passed: 'passed', failed: 'FAILED', inconclusive: 'inconclusive' } as const;
 
@@ -117,8 +114,8 @@ type CreateOptions = DestinationOptions & { readonly verify: boolean; readonly f
 const createCommand: CommandFactory = (run) =>
   withDestinationOptions(
     defineCommand('create', 'Back up a running or stopped VM. The new backup is then verified with a boot test.', [
-      'quorate vm backup create web1',
-      'quorate vm backup create web1 --pool nfs-backups --no-verify',
+      'quorate backup create web1',
+      'quorate backup create web1 --pool nfs-backups --no-verify',
     ]),
   )
     .argument(...VM_ARGUMENT)
@@ -126,7 +123,7 @@ const createCommand: CommandFactory = (run) =>
     .option('--no-verify', 'skip the boot test')
     .action(
       run(async (session, { wait, to, node, pool, verify, full }: CreateOptions, [vm = '']) => {
-        const input = validateInput(TakeVmBackupInputSchema, { vm, to, node, pool, verify, full }, 'vm backup create');
+        const input = validateInput(TakeVmBackupInputSchema, { vm, to, node, pool, verify, full }, 'backup create');
         await runBackupJob(session, wait, (api, callOptions) => api.vmBackups.create.mutate(input, callOptions));
       }),
     );
@@ -134,28 +131,28 @@ const createCommand: CommandFactory = (run) =>
 const copyCommand: CommandFactory = (run) =>
   withDestinationOptions(
     defineCommand('copy', 'Copy a VM backup to another destination. The copy is kept until you delete it.', [
-      'quorate vm backup copy "$ID" --to object-store',
+      'quorate backup copy "$ID" --to object-store',
     ]),
   )
     .argument(...ID_ARGUMENT)
     .action(
       run(async (session, { wait, to, node, pool }: DestinationOptions, [id = '']) => {
-        const input = validateInput(CopyVmBackupInputSchema, { id, to, node, pool }, 'vm backup copy');
+        const input = validateInput(CopyVmBackupInputSchema, { id, to, node, pool }, 'backup copy');
         await runBackupJob(session, wait, (api, callOptions) => api.vmBackups.copy.mutate(input, callOptions));
       }),
     );
 
 const listCommand: CommandFactory = (run) =>
   defineCommand('list', 'List VM backups, newest first. The list includes backups of deleted VMs.', [
-    'quorate vm backup list web1',
-    'quorate vm backup list --orphaned',
+    'quorate backup list web1',
+    'quorate backup list --orphaned',
   ])
     .argument('[vm]', 'show only the backups of this VM')
     .option('--orphaned', 'show only the backups of VMs that were deleted or moved, even if a new VM has the same name')
     .option('--deleted', 'show the deleted backups that can be undeleted')
     .action(
       run(async (session, { orphaned, deleted }: { readonly orphaned?: boolean; readonly deleted?: boolean }, [vm]) => {
-        const input = validateInput(ListVmBackupsInputSchema, { vm, orphaned, deleted }, 'vm backup list');
+        const input = validateInput(ListVmBackupsInputSchema, { vm, orphaned, deleted }, 'backup list');
         const list = await (await session.connect()).request(ListVmBackupsOutputSchema, (api, callOptions) =>
           api.vmBackups.list.query(input, callOptions),
         );
@@ -182,7 +179,7 @@ const listCommand: CommandFactory = (run) =>
         const hint = vm && !orphaned ? ' To list the backups of an earlier VM with this name, add --orphaned.' : '';
         const empty = deleted
           ? 'No deleted VM backups found.'
-          : 'No VM backups found. To create a backup, run "quorate vm backup create VM".';
+          : 'No VM backups found. To create a backup, run "quorate backup create VM".';
         printResult(session, list, () =>
           list.backups.length === 0 ? `${empty}${hint}\n` : formatBackupTable(list.backups),
         );
@@ -190,13 +187,11 @@ const listCommand: CommandFactory = (run) =>
     );
 
 const showCommand: CommandFactory = (run) =>
-  defineCommand('show', 'Show a VM backup and the last console output of its boot test.', [
-    'quorate vm backup show "$ID"',
-  ])
+  defineCommand('show', 'Show a VM backup and the last console output of its boot test.', ['quorate backup show "$ID"'])
     .argument(...ID_ARGUMENT)
     .action(
       run(async (session, _options, [id = '']) => {
-        validateInput(OneVmBackupSchema, { id }, 'vm backup show');
+        validateInput(OneVmBackupSchema, { id }, 'backup show');
         const backup = await getBackup(await session.connect(), id);
         const lines = (backup.verification?.consoleText ?? '').split('\n').filter((line) => line !== '');
         printResult(
@@ -212,13 +207,13 @@ const verifyCommand: CommandFactory = (run) =>
     defineCommand(
       'verify',
       'Verify a VM backup. Quorate reads all of its data, and boots it in a temporary VM that has no network.',
-      ['quorate vm backup verify "$ID"'],
+      ['quorate backup verify "$ID"'],
     ),
   )
     .argument(...ID_ARGUMENT)
     .action(
       run(async (session, { wait }: TaskOptions, [id = '']) => {
-        validateInput(OneVmBackupSchema, { id }, 'vm backup verify');
+        validateInput(OneVmBackupSchema, { id }, 'backup verify');
         await runBackupJob(session, wait, (api, callOptions) => api.vmBackups.verify.mutate({ id }, callOptions));
       }),
     );
@@ -245,9 +240,9 @@ const restoreCommand: CommandFactory = (run) =>
       'restore',
       'Restore a VM backup. Under the name of a deleted original, the VM keeps its ID, addresses, port forwarding rules and HA setting. Under another name, the VM is an independent copy, which is isolated from load balancers and bridge networks. With --in-place, the backup replaces the disks of the existing VM.',
       [
-        'quorate vm backup restore "$ID" --start',
-        'quorate vm backup restore "$ID" --name web2 --start',
-        'quorate vm backup restore "$ID" --in-place --start',
+        'quorate restore "$ID" --start',
+        'quorate restore "$ID" --name web2 --start',
+        'quorate restore "$ID" --in-place --start',
       ],
     ),
   )
@@ -275,7 +270,7 @@ const restoreCommand: CommandFactory = (run) =>
     .option(...COPY_FIRST_OPTION)
     .action(
       run(async (session, options: RestoreOptions, [id = '']) => {
-        validateInput(OneVmBackupSchema, { id }, 'vm backup restore');
+        validateInput(OneVmBackupSchema, { id }, 'restore');
         if (options.inPlace || options.deleteSnapshots) return restoreInPlace(session, id, options);
         const { wait, name, node, pool, network, newIdentity, isolated, ha, copyFirst, start = false } = options;
         // The API calls this field `as`, so it is validated first under the name of the option.
@@ -285,7 +280,7 @@ const restoreCommand: CommandFactory = (run) =>
         const input = validateInput(
           RestoreVmBackupInputSchema,
           { id, as: newName, node, pool, start, copyFirst, nics, newIdentity, isolated, ha: ha ? undefined : false },
-          'vm backup restore',
+          'restore',
         );
         const formatSuccess = async (task: { readonly node: string; readonly name: string }, client: QuorateClient) =>
           `Restored the backup as VM ${newName} on node ${task.node}. The VM is ${start ? 'running' : 'stopped'}.${await describeBackgroundCopy(client, task.name)}`;
@@ -301,7 +296,7 @@ const scanCommand: CommandFactory = (run) =>
   defineCommand(
     'scan',
     'Scan the storage pools and the object store for VM backups. The scan adds unknown backups to the list and removes the entries of missing backups. A scan runs automatically after a cluster restore or a recovery.',
-    ['quorate vm backup scan'],
+    ['quorate backup scan'],
   )
     .option(
       '--accept-project <project>',
@@ -327,14 +322,14 @@ const scanCommand: CommandFactory = (run) =>
 const deleteCommand: CommandFactory = (run) =>
   withNoWaitOption(
     defineCommand('delete', 'Delete a VM backup. It can be undeleted during the recovery period.', [
-      'quorate vm backup delete "$ID"',
+      'quorate backup delete "$ID"',
     ]),
   )
     .argument(...ID_ARGUMENT)
     .option(...YES_OPTION)
     .action(
       run(async (session, { wait, yes }: TaskOptions & { readonly yes?: boolean }, [id = '']) => {
-        validateInput(OneVmBackupSchema, { id }, 'vm backup delete');
+        validateInput(OneVmBackupSchema, { id }, 'backup delete');
         const client = await session.connect();
         const { vm } = await getBackup(client, id);
         if (!yes)
@@ -365,20 +360,17 @@ export const vmBackupCommand = defineCommandGroup(
   'backup',
   "Manage VM backups. A VM backup is a copy of a VM's disks on another node or in the object store.",
   [
-    createCommand,
-    listCommand,
+    forEachVm(createCommand),
+    withForms(listCommand, [vmBackupStatusCommand]),
     showCommand,
     verifyCommand,
-    restoreCommand,
-    waitForRestoreCommand,
-    undoRestoreCommand,
     vmBackupFilesCommand,
     copyCommand,
     scanCommand,
-    deleteCommand,
-    undeleteVmBackupCommand,
-    vmBackupStatusCommand,
+    withForms(deleteCommand, [undeleteVmBackupCommand]),
     vmBackupPolicyCommand,
     repositoryCommand,
   ],
 );
+
+export const vmRestoreCommand = withForms(restoreCommand, [undoRestoreCommand]);

@@ -53,7 +53,7 @@ const withHardwareOptions = (command: Command): Command =>
     )
     .option(
       '--device <name[,boot]>',
-      'PCI or USB device from "quorate device list", with ,boot to boot from it; repeat for all devices of the VM, or use "none"',
+      'PCI or USB device from "quorate host device list", with ,boot to boot from it; repeat for all devices of the VM, or use "none"',
       collect,
     )
     .option(

@@ -1,4 +1,4 @@
-// Implements `quorate vm import`, which creates a VM from Proxmox VE, libvirt or an OVA file, and `vm confirm-import`.
+// Implements `quorate vm import`, which creates a VM from Proxmox VE, libvirt or an OVA file, and `vm import --confirm`.
 
 import { createHash } from 'node:crypto';
 import {
@@ -149,7 +149,7 @@ const previewAndStart = async (session: Session, client: QuorateClient, request:
 const formatOutcome = ({ metadata: { fullName: name }, status }: Vm, isStarted: boolean): string => {
   const sizes = status.disks.map(({ sizeBytes }) => formatBytes(sizeBytes)).join(', ');
   const start = `Start the VM with "quorate vm start ${name}".`;
-  const confirmation = `The VM stays stopped. Shut down its source, and then run "quorate vm confirm-import ${name}".`;
+  const confirmation = `The VM stays stopped. Shut down its source, and then run "quorate vm import --confirm ${name}".`;
   const afterSuccess = status.imported?.isSourceOff ? start : confirmation;
   const next = status.imported?.bootTest?.outcome === 'failed' ? 'The VM stays stopped.' : afterSuccess;
   return [
@@ -299,12 +299,12 @@ export const vmImportCommand: CommandFactory = (run) =>
 
 export const vmConfirmImportCommand: CommandFactory = (run) =>
   defineVmChangeCommand(
-    'confirm-import',
+    '--confirm',
     'Confirm that the source of an imported VM is off and stays off. Until then, the imported VM cannot start.',
-    ['quorate vm confirm-import erp'],
+    ['quorate vm import --confirm erp'],
   ).action(
     run((session, { wait }: TaskOptions, [name = '']) => {
-      const input = validateInput(NamedVmSchema, { name }, 'vm confirm-import');
+      const input = validateInput(NamedVmSchema, { name }, 'vm import --confirm');
       return runChange(session, {
         wait,
         request: (api, callOptions) => api.vms.confirmImport.mutate(input, callOptions),

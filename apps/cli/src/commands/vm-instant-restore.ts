@@ -1,4 +1,4 @@
-// Implements `quorate vm backup wait` and `quorate vm backup undo`, which act on an instant restore.
+// Implements `quorate vm wait --restore` and `quorate restore --undo`, which act on an instant restore.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { UndoRestoreInputSchema } from '@quorate/core/api/vm-instant-restore';
@@ -29,7 +29,7 @@ export const describeBackgroundCopy = async (client: QuorateClient, name: string
   // The name is a full name. The restore has succeeded, so a failed query must not fail the command.
   const vm = await getVm(client, name, { context: { project: null } }).catch(() => null);
   if (vm?.status.restore === undefined) return '';
-  return `\nThe disks are being copied in the background. To wait for the copy, run "quorate vm backup wait ${name}".`;
+  return `\nThe disks are being copied in the background. To wait for the copy, run "quorate vm wait --restore ${name}".`;
 };
 
 const waitForCopy = async (session: Session, name: string) => {
@@ -43,7 +43,7 @@ const waitForCopy = async (session: Session, name: string) => {
       if (restore.state === 'failed')
         throw new AppError('INSTANT_RESTORE_FAILED', {
           message: `the restore of VM ${name} cannot finish: ${restore.detail}`,
-          hint: `Power off the VM. Then restore another backup${restore.canUndo ? `, or run "quorate vm backup undo ${name}"` : ''}.`,
+          hint: `Power off the VM. Then restore another backup${restore.canUndo ? `, or run "quorate restore --undo ${name}"` : ''}.`,
         });
       const message = restore.state === 'copying' ? 'copying the disks' : sanitizeLine(describeRestore(restore));
       if (!session.isJson) display.update({ message, percent: restore.percent });
@@ -55,8 +55,8 @@ const waitForCopy = async (session: Session, name: string) => {
 };
 
 export const waitForRestoreCommand: CommandFactory = (run) =>
-  defineCommand('wait', 'Wait until the disks of a restored VM are completely copied from the backup.', [
-    'quorate vm backup wait web1',
+  defineCommand('--restore', 'Wait until the disks of a restored VM are completely copied from the backup.', [
+    'quorate vm wait --restore web1',
   ])
     .argument(...VM_ARGUMENT)
     .action(
@@ -68,9 +68,9 @@ export const waitForRestoreCommand: CommandFactory = (run) =>
 
 export const undoRestoreCommand: CommandFactory = (run) =>
   defineCommand(
-    'undo',
+    '--undo',
     'Undo an in-place restore whose disks are still being copied. The stopped VM returns to its earlier disks and snapshots.',
-    ['quorate vm backup undo web1'],
+    ['quorate restore --undo web1'],
   )
     .argument(...VM_ARGUMENT)
     .option(...YES_OPTION)

@@ -1,13 +1,16 @@
 /** Commands that change the power state of a VM. */
+
 import { NamedVmSchema, RebootVmInputSchema, StartVmInputSchema, StopVmInputSchema } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { parseDurationMs } from '@quorate/core/text/duration';
 import { SHUTDOWN_TIMEOUT_MS } from '@quorate/core/vms/local-calls';
+import { Option } from 'commander';
 import type { Session } from '../session';
 import { type CommandFactory, validateInput } from './command';
 import type { LocalOption } from './local-read';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { LOCAL_AGENT_OPTION, stopLocalVm, usesLocalAgent } from './vm-local';
+import { forEachVm } from './vm-selection';
 import { defineVmTaskCommand, runTask, type TaskOptions } from './vm-task';
 
 type ShutdownOptions = TaskOptions & LocalOption & { readonly timeout?: string; readonly force?: boolean };
@@ -33,7 +36,7 @@ const parseTimeout = (text: string | undefined): string | undefined => {
 };
 
 const simpleCommand =
-  (action: 'reset' | 'pause' | 'resume', description: string, result: string): CommandFactory =>
+  (action: 'pause' | 'resume', description: string, result: string): CommandFactory =>
   (run) =>
     defineVmTaskCommand(action, description, [`quorate vm ${action} web1`]).action(
       run((session, { wait }: TaskOptions, [name = '']) => {
@@ -47,7 +50,11 @@ const simpleCommand =
     );
 
 const startCommand: CommandFactory = (run) =>
-  defineVmChangeCommand('start', 'Start a VM.', ['quorate vm start web1', 'quorate vm start web1 --boot-iso rescue'])
+  defineVmChangeCommand('start', 'Start a VM.', [
+    'quorate vm start web1 web2',
+    'quorate vm start --selector env=test',
+    'quorate vm start web1 --boot-iso rescue',
+  ])
     .option('--boot-iso <image>', 'boot from this ISO image until the VM is stopped')
     .action(
       run((session, { wait, bootIso }: TaskOptions & { readonly bootIso?: string }, [name = '']) => {
@@ -77,29 +84,15 @@ const stopVm = async (
   });
 };
 
-const shutdownCommand: CommandFactory = (run) =>
-  defineVmChangeCommand('shutdown', `Shut down a VM gracefully (ACPI). ${TIMEOUT_HELP}`, [
-    'quorate vm shutdown web1',
-    'quorate vm shutdown web1 --timeout 5m',
-  ])
-    .option(...TIMEOUT_OPTION)
-    .action(run((session, options: ShutdownOptions, [name = '']) => stopVm(session, options, name)));
-
-const poweroffCommand: CommandFactory = (run) =>
-  defineVmChangeCommand(
-    'poweroff',
-    'Power off a VM immediately, without shutting down the guest. Unsaved data in the guest is lost.',
-    ['quorate vm poweroff web1'],
-  ).action(run((session, { wait }: TaskOptions, [name = '']) => stopVm(session, { wait, force: true }, name)));
-
 const stopCommand: CommandFactory = (run) =>
   defineVmChangeCommand('stop', `Shut down a VM gracefully (ACPI), or power it off with --force. ${TIMEOUT_HELP}`, [
     'quorate vm stop web1',
     'quorate vm stop web1 --force',
     'quorate vm stop web1 --timeout 30s --force       # power off if the guest is still running after 30 seconds',
   ])
+    .alias('shutdown')
     .option(...TIMEOUT_OPTION)
-    .option('--force', 'power off the VM immediately, or after --timeout if you specify a timeout')
+    .option('--force', 'power off the VM immediately, or after --timeout; unsaved data in the guest is lost')
     .option(...LOCAL_AGENT_OPTION)
     .action(run((session, options: ShutdownOptions, [name = '']) => stopVm(session, options, name)));
 
@@ -111,33 +104,36 @@ const rebootCommand: CommandFactory = (run) =>
   )
     .alias('restart')
     .option(...TIMEOUT_OPTION)
+    .addOption(
+      new Option(
+        '--force',
+        'reset the VM without a shutdown; unsaved data is lost, and pending changes stay pending',
+      ).conflicts('timeout'),
+    )
     .action(
-      run((session, { wait, timeout }: ShutdownOptions, [name = '']) => {
+      run((session, { wait, timeout, force }: ShutdownOptions, [name = '']) => {
         const input = validateInput(RebootVmInputSchema, { name, wait: parseTimeout(timeout) }, 'vm reboot');
         return runTask(session, {
           wait,
-          request: (api, callOptions) => api.vms.reboot.mutate(input, callOptions),
-          formatSuccess: ({ node }) => `VM ${name} was rebooted on node ${node}.`,
+          request: (api, callOptions) =>
+            force ? api.vms.reset.mutate({ name }, callOptions) : api.vms.reboot.mutate(input, callOptions),
+          formatSuccess: ({ node }) => `VM ${name} was ${force ? 'reset' : 'rebooted'} on node ${node}.`,
         });
       }),
     );
 
 /** The power subcommands of `quorate vm`, in the order in which the help lists them. */
 export const POWER_COMMANDS: readonly CommandFactory[] = [
-  startCommand,
-  stopCommand,
-  shutdownCommand,
-  poweroffCommand,
-  rebootCommand,
-  simpleCommand(
-    'reset',
-    'Reset a VM immediately, without shutting down the guest. Unsaved data in the guest is lost.',
-    'was reset',
-  ),
-  simpleCommand('pause', 'Pause a VM. The VM keeps its memory allocated while it is paused.', 'is paused'),
-  simpleCommand(
-    'resume',
-    'Resume a paused VM. This command also resumes a VM that was paused because its storage pool was full.',
-    'is running',
+  forEachVm(startCommand),
+  forEachVm(stopCommand),
+  // VMs that serve the same purpose are not down at the same time.
+  forEachVm(rebootCommand, { isSequential: true }),
+  forEachVm(simpleCommand('pause', 'Pause a VM. The VM keeps its memory allocated while it is paused.', 'is paused')),
+  forEachVm(
+    simpleCommand(
+      'resume',
+      'Resume a paused VM. This command also resumes a VM that was paused because its storage pool was full.',
+      'is running',
+    ),
   ),
 ];

@@ -1,4 +1,4 @@
-// Implements `quorate vm backup restore --in-place`.
+// Implements `quorate restore --in-place`.
 
 import { VmBackupSchema } from '@quorate/core/api/vm-backups';
 import { RestoreInPlacePlanSchema } from '@quorate/core/api/vm-restore-in-place';

@@ -5,6 +5,7 @@ import type { Session } from '../session';
 import { formatVmSnapshots } from '../view/vms';
 import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { getResource } from './resource-requests';
+import { forEachVm, ONE_NAME_OR_SELECTOR } from './vm-selection';
 import { defineVmTaskCommand, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
 type CreateOptions = TaskOptions & { readonly memory?: boolean };
@@ -112,7 +113,7 @@ const deleteCommand: CommandFactory = (run) =>
     );
 
 export const vmSnapshotCommand = defineCommandGroup('snapshot', 'Manage VM snapshots.', [
-  createCommand,
+  forEachVm(createCommand, ONE_NAME_OR_SELECTOR),
   listCommand,
   revertCommand,
   deleteCommand,

@@ -49,22 +49,20 @@ const formatUnmanagedVms = (vms: readonly UnmanagedVm[], { terminal }: Session):
   return `${table}\n${reasons.map((reason) => `${reason}: ${UNMANAGED_REASON_TEXTS[reason]}\n`).join('')}`;
 };
 
-const listCommand: CommandFactory = (run) =>
+export const listUnmanagedCommand: CommandFactory = (run) =>
   defineCommand(
-    'list',
+    '--unmanaged',
     'List the unmanaged VMs of all connected nodes. The nodes report these values, and Quorate cannot verify them.',
-    ['quorate vm unmanaged list -o wide'],
-  )
-    .alias('ls')
-    .action(
-      run(async (session) => {
-        const client = await session.connect();
-        const list = await client.request(ListUnmanagedVmsOutputSchema, (api, callOptions) =>
-          api.vms.listUnmanaged.query(undefined, callOptions),
-        );
-        printResult(session, list, () => formatUnmanagedVms(list.items, session));
-      }),
-    );
+    ['quorate vm list --unmanaged -o wide'],
+  ).action(
+    run(async (session) => {
+      const client = await session.connect();
+      const list = await client.request(ListUnmanagedVmsOutputSchema, (api, callOptions) =>
+        api.vms.listUnmanaged.query(undefined, callOptions),
+      );
+      printResult(session, list, () => formatUnmanagedVms(list.items, session));
+    }),
+  );
 
 const adoptCommand: CommandFactory = (run) =>
   defineCommand(
@@ -127,5 +125,5 @@ const discardCommand: CommandFactory = (run) =>
 export const vmUnmanagedCommand = defineCommandGroup(
   'unmanaged',
   'Adopt or discard VMs that a node has, but that the cluster does not adopt automatically. Requires the admin role.',
-  [listCommand, adoptCommand, discardCommand],
+  [adoptCommand, discardCommand],
 );

@@ -14,33 +14,36 @@ import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
 import { VmStateSchema } from '@quorate/core/vms/vm';
 import { Option } from 'commander';
 import { z } from 'zod';
+import { withForms } from '../usage/forms';
 import { formatBytes } from '../view/format';
 import { formatSelected } from '../view/labels';
 import { formatVm, formatVms } from '../view/vms';
 import { type CommandFactory, confirm, defineCommand, parseWholeNumber, validateInput } from './command';
 import { vmHistoryCommand } from './history';
-import { SELECTOR_OPTION, type SelectorOptions } from './labels';
+import { SELECTOR_OPTION, type SelectorOptions, vmLabelCommand } from './labels';
 import type { LocalOption } from './local-read';
 import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { vmExplainCommand } from './placement';
+import { portForwardCommand } from './port-forward';
 import { defineResourceCommand } from './resource-commands';
 import { getResource } from './resource-requests';
 import { vmActivityCommand } from './vm-activity';
-import { vmBackupCommand } from './vm-backup';
 import { vmWaitCommand } from './vm-change';
 import { vmCloudInitCommand } from './vm-cloud-init';
 import { vmCreateCommand, vmSetCommand } from './vm-config';
 import { consoleCommand, logsCommand } from './vm-console';
 import { vmDiskCommand } from './vm-disk';
 import { vmConfirmImportCommand, vmImportCommand } from './vm-import';
+import { waitForRestoreCommand } from './vm-instant-restore';
 import { LOCAL_AGENT_OPTION, listLocalVms, usesLocalAgent } from './vm-local';
 import { vmMigrateCommand } from './vm-migrate';
 import { vmMoveCommand, vmRenameCommand } from './vm-move';
 import { vmNicCommand } from './vm-nic';
 import { POWER_COMMANDS } from './vm-power';
+import { forEachVm, ONE_NAME_OR_SELECTOR } from './vm-selection';
 import { vmSnapshotCommand } from './vm-snapshot';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, YES_OPTION } from './vm-task';
-import { vmUnmanagedCommand } from './vm-unmanaged';
+import { listUnmanagedCommand, vmUnmanagedCommand } from './vm-unmanaged';
 
 type ListVmsOptions = ListOptions & SelectorOptions & Pick<ListVmsInput, 'node' | 'state' | 'sort' | 'descending'>;
 
@@ -194,32 +197,29 @@ export const vmCommand = defineResourceCommand(vmKind, {
       'quorate vm show web1 -o json | jq -r .status.state',
     ],
   },
-  subcommands: ({ show, label }) => [
-    listCommand,
-    show,
+  subcommands: ({ show }) => [
+    withForms(listCommand, [listUnmanagedCommand]),
+    withForms(show, [vmActivityCommand, vmHistoryCommand, vmExplainCommand]),
     vmCreateCommand,
-    vmImportCommand,
-    vmConfirmImportCommand,
-    vmSetCommand,
+    withForms(vmImportCommand, [vmConfirmImportCommand]),
+    forEachVm(vmSetCommand),
     vmCloudInitCommand,
-    label,
-    deleteCommand,
+    // A name can neither contain "=" nor end with "-".
+    forEachVm(vmLabelCommand, { countNames: (args) => [...args, '='].findIndex((word) => /=|-$/.test(word)) }),
+    forEachVm(deleteCommand, { isDeletion: true }),
     ...POWER_COMMANDS,
-    vmWaitCommand,
+    withForms(forEachVm(vmWaitCommand), [waitForRestoreCommand]),
     consoleCommand,
     logsCommand,
-    vmActivityCommand,
-    vmHistoryCommand,
+    portForwardCommand,
     resizeCommand,
-    vmMigrateCommand,
-    vmExplainCommand,
+    forEachVm(vmMigrateCommand, { ...ONE_NAME_OR_SELECTOR, isSequential: true }),
     cloneCommand,
     vmRenameCommand,
     vmMoveCommand,
     vmDiskCommand,
     vmNicCommand,
     vmSnapshotCommand,
-    vmBackupCommand,
     vmUnmanagedCommand,
   ],
 });

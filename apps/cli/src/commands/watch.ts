@@ -80,9 +80,14 @@ export const watchStatus = async (
 
 /**
  * Returns a callback that reports a lost connection on standard error. The report is not formatted as an error, because
- * the command continues. It prints nothing with JSON or YAML output.
+ * the command continues. It prints nothing with JSON or YAML output, or if the client has only switched to another
+ * replica.
  */
 export const createDisconnectReporter =
   ({ terminal, isJson }: Session) =>
   (error: AppError): void =>
-    terminal.err(isJson ? '' : `Connection lost. Reconnecting. Cause: ${sanitizeLine(error.message)}\n`);
+    terminal.err(
+      isJson || error.data['reason'] === 'left'
+        ? ''
+        : `Connection lost. Reconnecting. Cause: ${sanitizeLine(error.message)}\n`,
+    );

@@ -2,11 +2,11 @@ import { formatProjectRoles } from '@quorate/core/access/project-access';
 import { WhoAmISchema } from '@quorate/core/api/session';
 import { formatKeyValues } from '../view/table';
 import { type CommandFactory, defineCommand, printResult } from './command';
-/** `quorate whoami`: shows the caller's identity, role and scopes, and the replicas of the cluster. */
+/** `quorate account show`: shows the caller's identity, role and scopes, and the replicas of the cluster. */
 export const whoamiCommand: CommandFactory = (run) =>
-  defineCommand('whoami', 'Show your identity, role and scopes.', [
-    'quorate whoami',
-    'quorate whoami --json | jq -r .role',
+  defineCommand('show', 'Show your identity, role and scopes.', [
+    'quorate account show',
+    'quorate account show --json | jq -r .role',
   ]).action(
     run(async (session) => {
       const client = await session.connect();

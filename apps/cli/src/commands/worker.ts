@@ -1,4 +1,4 @@
-// Implements `quorate worker`, which lists the built-in and external workers that run jobs.
+// Implements `quorate job worker`, which lists the built-in and external workers that run jobs.
 
 import { ListWorkersOutputSchema } from '@quorate/core/api/workers';
 import { formatWorkers } from '../view/workers';
@@ -8,8 +8,8 @@ import { definePagedListCommand } from './declared-commands';
 const workerListCommand = definePagedListCommand({
   description: 'List built-in and external workers with their running jobs and lease duration.',
   examples: [
-    'quorate worker list --watch',
-    `quorate worker list --json | jq '[.workers[] | select(.type == "external")] | length'`,
+    'quorate job worker list --watch',
+    `quorate job worker list --json | jq '[.workers[] | select(.type == "external")] | length'`,
   ],
   searchedFields: 'name, ID, type, job kinds or commands',
   output: ListWorkersOutputSchema,

@@ -95,7 +95,7 @@ describe('completion in bash', () => {
     expect(await bashCompletions('cluster', 'member', 'remove', 'quo')).toEqual(['quorate-1', 'quorate-2']);
     expect(await bashCompletions('cluster', 'member', 'remove', '')).toContain('asked:__complete_members');
     expect(await bashCompletions('vm', 'rm', '')).toContain('asked:__complete_vms');
-    expect(await bashCompletions('backup', 'get', '')).toContain('asked:__complete_snapshots');
+    expect(await bashCompletions('cluster', 'backup', 'get', '')).toContain('asked:__complete_snapshots');
     expect(await bashCompletions('--context', 'lab', 'user', 'show', '')).toContain(
       'asked:__complete_users_--context_lab',
     );
@@ -165,7 +165,7 @@ describe.skipIf(fish === null)('completion in fish (skipped where fish is not in
       expect.arrayContaining(['admin', 'member', 'operator', 'viewer']),
     );
     expect(await fishCompletions('quorate cluster member remove quo')).toEqual(['quorate-1', 'quorate-2']);
-    expect(await fishCompletions('quorate queue pause ')).toContain('asked:__complete_queues');
+    expect(await fishCompletions('quorate job queue set --pause ')).toContain('asked:__complete_queues');
   });
 });
 

@@ -2,8 +2,10 @@
  * Converts the commander program into a flat, shell-independent description of its commands, options and values. The
  * bash, zsh and fish scripts are generated from this description.
  */
+
 import { type KnownKind, RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import type { Argument, Command, Option } from 'commander';
+import { listForms } from '../usage/forms';
 import { getKindWord } from '../usage/tree';
 
 /** What `quorate __complete` can list besides resources, which it lists by their plural. See `candidates.ts`. */
@@ -57,7 +59,7 @@ export type TreeCommand = {
 export const describeTree = (program: Command): readonly TreeCommand[] => describeCommand(program, '');
 
 const describeCommand = (command: Command, path: string): readonly TreeCommand[] => {
-  const [argument] = command.registeredArguments;
+  const [argument] = [command, ...listForms(command)].flatMap(({ registeredArguments }) => registeredArguments);
   return [
     {
       path,
@@ -66,16 +68,23 @@ const describeCommand = (command: Command, path: string): readonly TreeCommand[]
       aliases: Object.fromEntries(
         command.commands.flatMap((child) => child.aliases().map((alias) => [alias, child.name()])),
       ),
-      options: [
-        ...command.options.filter(({ hidden }) => !hidden).map(describeOption),
-        { flag: '--help', description: 'show help', values: null },
-      ],
+      options: [...describeOptions(command), { flag: '--help', description: 'show help', values: null }],
       argument: argument === undefined ? null : argumentValues(argument, command),
     },
     ...command.commands.flatMap((child) =>
       describeCommand(child, path === '' ? child.name() : `${path} ${child.name()}`),
     ),
   ];
+};
+
+/** Includes the flags and the options of the command's forms. */
+const describeOptions = (command: Command): TreeOption[] => {
+  const forms = listForms(command);
+  const all = [
+    ...[command, ...forms].flatMap(({ options }) => options.filter(({ hidden }) => !hidden).map(describeOption)),
+    ...forms.map((form) => ({ flag: form.name(), description: form.description(), values: null })),
+  ];
+  return all.filter(({ flag }, index) => all.findIndex((other) => other.flag === flag) === index);
 };
 
 const describeOption = (option: Option): TreeOption => ({
@@ -117,6 +126,7 @@ const BY_ARGUMENT: Readonly<Record<string, CandidateKind>> = {
   schedule: 'schedules',
   backup: 'snapshots',
   vms: 'vms',
+  host: 'nodes',
   ...Object.fromEntries(Object.values(RESOURCE_KINDS).map((kind) => [getKindWord(kind), kind.plural])),
 };
 const BY_NOUN: Readonly<Record<string, CandidateKind>> = {

@@ -106,7 +106,7 @@ describe('quorate login', () => {
   it('lets later commands connect without options', async () => {
     await login();
     expect((await quorate(['cluster', 'status'])).out).toContain('quorum: 3 of 3');
-    expect((await quorate(['whoami', '--json'])).out).toContain('"role":"admin"');
+    expect((await quorate(['account', 'show', '--json'])).out).toContain('"role":"admin"');
   });
 
   it('saves a supplied token only after verifying it', async () => {
@@ -210,7 +210,7 @@ describe('contexts', () => {
     await login('--context', 'lab');
     expect((await quorate(['config', 'list'])).out).toMatch(/lab \(current\) +ada \(operator\)[\s\S]*prod +ada/);
     expect((await quorate(['config', 'use', 'prod'])).out).toBe('switched to context prod\n');
-    const shown = await quorate(['config', 'show', '--json']);
+    const shown = await quorate(['config', 'list', '--json']);
     expect(JSON.parse(shown.out)).toMatchObject({ name: 'prod', isCurrent: true, endpoints: [url] });
     expect(shown.out).not.toContain(ADMIN_TOKEN);
     expect((await quorate(['config', 'delete', 'prod'])).status).toBe(64);

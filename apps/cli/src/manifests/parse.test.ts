@@ -63,7 +63,7 @@ describe('quorate apply before it connects', () => {
     ['apply -f - --timeout 0s', 'invalid --timeout'],
     ['apply -f - --secret-file KEY=hunter2', 'cannot read the file of the secret KEY: no such file'],
     ['export virtual', 'Use one of these kinds'],
-    ['schedule list --search ping -o yaml', '--search cannot be combined with -o yaml'],
+    ['job schedule list --search ping -o yaml', '--search cannot be combined with -o yaml'],
   ])('rejects "%s"', async (line, message) => {
     const { status, err } = await runCommand(line.split(' '));
     expect({ status, err }).toEqual({ status: 64, err: expect.stringContaining(message) });

@@ -8,7 +8,7 @@ import { runCommand } from '../testing/run-command';
 const SCHEMA = new URL('../../../../docs/reference/manifest.schema.json', import.meta.url);
 const EXAMPLE = new URL('../../../../examples/shop.yaml', import.meta.url);
 
-it('docs/reference/manifest.schema.json matches "quorate schema" (UPDATE_DOCS=1 regenerates it)', async () => {
+it('docs/reference/manifest.schema.json matches "quorate export --schema" (UPDATE_DOCS=1 regenerates it)', async () => {
   const { out, err } = await runCommand(['schema']);
   expect(err).toBe('');
   if (readEnvironment().UPDATE_DOCS === '1') writeFileSync(SCHEMA, out);

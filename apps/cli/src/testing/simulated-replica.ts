@@ -38,7 +38,7 @@ export const useSimulatedReplica = (options?: ServedOptions) => {
     runForJson,
     /** Returns the changes that `work` requests, oldest first, as the audit log has recorded them. */
     recordChanges: async (work: () => Promise<unknown>): Promise<{ action: string; input: unknown }[]> => {
-      const listEntries = async (): Promise<AuditEntry[]> => (await runForJson('audit list --all')).entries;
+      const listEntries = async (): Promise<AuditEntry[]> => (await runForJson('cluster audit list --all')).entries;
       const earlier = new Set((await listEntries()).map(({ hash }) => hash));
       await work();
       const added = (await listEntries()).filter(({ hash }) => !earlier.has(hash));

@@ -1,6 +1,8 @@
 /** Aliases and short options that every command gets, so that all nouns behave alike. */
+
 import { type Command, Option } from 'commander';
-import { commandPath, findSubcommand, flattenCommands } from './tree';
+import { flattenWithForms } from './forms';
+import { commandPath, findSubcommand } from './tree';
 import { getImpact } from './verbs';
 
 /** In order of precedence. An alias is skipped if a sibling already uses the word, as `kv get` does. */
@@ -33,19 +35,11 @@ export const ALL_PROJECTS_OPTION = [
 ] as const;
 
 /** The commands that get `--all-projects`, other than the `list` commands that are derived from a kind. */
-const PROJECT_LISTS = [
-  'export',
-  'status',
-  'vm list',
-  'vm backup list',
-  'job list',
-  'cluster events',
-  'storage move-vms',
-];
+const PROJECT_LISTS = ['export', 'status', 'vm list', 'backup list', 'job list', 'cluster events', 'storage move-vms'];
 
 /** Adds the standard aliases and short options to a complete command tree. */
 export const applyConventions = (program: Command): void => {
-  for (const command of flattenCommands(program)) {
+  for (const command of flattenWithForms(program)) {
     for (const [verb, alias] of ALIASES) {
       const child = command.commands.find((candidate) => candidate.name() === verb);
       if (child !== undefined && findSubcommand(command, alias) === undefined) child.alias(alias);
@@ -57,7 +51,7 @@ export const applyConventions = (program: Command): void => {
 
 /** Lets the commands of a group accept `--yes` even if they never prompt, so scripts can pass it to all of them. */
 export const acceptYesEverywhere = (group: Command): Command => {
-  for (const command of flattenCommands(group))
+  for (const command of flattenWithForms(group))
     if (getImpact(command) !== 'read-only' && !command.options.some(({ long }) => long === '--yes'))
       command.addOption(new Option('--yes').hideHelp());
   return group;

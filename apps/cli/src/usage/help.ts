@@ -1,5 +1,7 @@
 /** The layout of `--help`. */
+
 import type { Command, HelpConfiguration } from 'commander';
+import { listForms } from './forms';
 import { commandNames, commandPath } from './tree';
 
 /** A sentence ends with a period that is followed by a space and then a capital letter or a quotation mark. */
@@ -15,9 +17,15 @@ export const HELP_LAYOUT: HelpConfiguration = {
 /** The text that ends the help of every subcommand. */
 export const helpFooter = (command: Command): string => {
   const aliases = command.aliases().length === 0 ? '' : `\nAliases: ${command.aliases().join(', ')}\n`;
-  return `${aliases}\n${GLOBAL_OPTIONS_NOTE}`;
+  return `${formatForms(command)}${aliases}\n${GLOBAL_OPTIONS_NOTE}`;
+};
+
+const formatForms = (command: Command): string => {
+  const lines = listForms(command).map(
+    (form) => `  ${commandNames(form).join(', ')} ${form.usage()}\n      ${firstSentence(form.description())}\n`,
+  );
+  return lines.length === 0 ? '' : `\nForms (add --help for their options):\n${lines.join('')}`;
 };
 
 /** The last line of each subcommand's help. The generated CLI reference omits it. */
-export const GLOBAL_OPTIONS_NOTE =
-  'Run "quorate --help" for global options such as --output, --endpoint and --context.';
+export const GLOBAL_OPTIONS_NOTE = 'Run "quorate --help" for global options such as --output, --project and --context.';

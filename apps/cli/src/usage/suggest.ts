@@ -16,7 +16,7 @@ const MAX_SUGGESTIONS = 3;
 const MIN_LENGTH_FOR_TWO_EDITS = 6;
 const MIN_PREFIX_LENGTH = 3;
 /** With these nouns, qm and incus users omit the verb: `vm snapshot web first`. */
-const NOUNS_THAT_IMPLY_CREATE = ['quorate vm snapshot', 'quorate vm backup'];
+const NOUNS_THAT_IMPLY_CREATE = ['quorate vm snapshot', 'quorate backup'];
 
 /** An undeclared verb counts as the most harmful. */
 const impactRank = (impact: Impact | undefined): number => IMPACTS.indexOf(impact ?? 'destroys');

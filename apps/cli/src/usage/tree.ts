@@ -15,8 +15,9 @@ export const commandPath = (command: Command): readonly string[] => [
   command.name(),
 ];
 
-/** Returns the name of a kind's command group and of its arguments, such as "policy" for "vm backup policy". */
-export const getKindWord = ({ command }: { readonly command: string }): string => command.replace(/.* /, '');
+/** Returns the name of the argument that names a resource of a kind, such as "pool". */
+export const getKindWord = ({ plural }: { readonly plural: string }): string =>
+  plural.replace(/^vm-backup-policies$/, 'policy').replace(/s$/, '');
 
 /** Returns a command's name, followed by its aliases. */
 export const commandNames = (command: Command): readonly string[] => [command.name(), ...command.aliases()];

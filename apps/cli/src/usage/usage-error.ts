@@ -1,6 +1,9 @@
 /** Turns commander's parse errors into errors that show the correct command. */
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { findClosestMatch } from '@quorate/kit/closest-match';
 import type { Command, CommanderError } from 'commander';
+import { findForm, listForms } from './forms';
 import { type Suggestion, suggest } from './suggest';
 import { commandPath, descend, takesManifests } from './tree';
 
@@ -18,7 +21,7 @@ const OPTION_SYNONYMS: Readonly<Record<string, readonly string[]>> = {
 
 /** Advice for options that belong to a different command, by command and option. */
 const OPTION_ADVICE: readonly (readonly [command: string, options: readonly string[], advice: string])[] = [
-  ['apply', ['--dry-run'], 'To preview the changes, run "quorate diff -f FILE".'],
+  ['apply', ['--dry-run'], 'To preview the changes, run "quorate apply --diff -f FILE".'],
   ['vm create', ['--name'], 'Pass the name as the first argument: "quorate vm create NAME".'],
   ['vm create', ['--start'], 'A new VM starts automatically, unless you pass --no-start.'],
   ['vm migrate', ['--live', '--online'], 'Omit this option. A running VM is live-migrated whenever possible.'],
@@ -29,16 +32,6 @@ const OPTION_ADVICE: readonly (readonly [command: string, options: readonly stri
   ],
   ['vm resize', ['--size'], 'Pass the size as an argument: "quorate vm resize NAME +10G".'],
   ['vm set', ['--disk'], 'To enlarge a disk, run "quorate vm resize NAME SIZE".'],
-  [
-    'vm reboot',
-    ['--force', '-f'],
-    'To restart a VM without shutting down the guest, run "quorate vm reset NAME". Unsaved data is lost.',
-  ],
-  [
-    'vm shutdown',
-    ['--force', '-f'],
-    'To stop a VM without shutting down the guest, run "quorate vm poweroff NAME". Unsaved data is lost.',
-  ],
   ['vm console', ['--log', '--show-log'], 'To print the console log, run "quorate vm logs NAME".'],
   ['vm snapshot create', ['--name'], 'Pass the name as an argument: "quorate vm snapshot create VM SNAPSHOT".'],
   [
@@ -48,9 +41,10 @@ const OPTION_ADVICE: readonly (readonly [command: string, options: readonly stri
   ],
 ];
 
-/** Returns an `INVALID_INPUT` error for a command line that failed to parse. `words` omits the global options. */
-export const usageError = (error: CommanderError, program: Command, words: readonly string[]): AppError => {
-  const { command, rest } = descend(program, words);
+/** Returns an `INVALID_INPUT` error for a command line that failed to parse. `parser` is what has parsed it. */
+export const usageError = (error: CommanderError, program: Command, parser: Command): AppError => {
+  const words = parser.args;
+  const { command, rest } = descend(parser.parent === null ? program : parser, words);
   const path = commandPath(command).join(' ');
   const seeHelp = `Run "${path} --help" for details.`;
   const invalid = (message: string, hint: string): AppError => new AppError('INVALID_INPUT', { message, hint });
@@ -93,7 +87,13 @@ const optionHint = (command: Command, flag: string): string | undefined => {
   const path = commandPath(command).slice(1).join(' ');
   const advice = OPTION_ADVICE.find(([name, flags]) => name === path && flags.includes(flag));
   if (advice !== undefined) return advice[2];
+  if (command.parent !== null && findForm(command.parent, flag) !== undefined)
+    return `${flag} cannot be combined with ${command.name()}.`;
+  const owners = listForms(command).filter(({ options }) => options.some(({ long }) => long === flag));
+  if (owners.length > 0) return `${flag} requires ${owners.map((form) => form.name()).join(' or ')}.`;
   if (flag === '--namespace') return 'Did you mean --project?';
   const synonym = command.options.find(({ long = '', hidden }) => !hidden && OPTION_SYNONYMS[long]?.includes(flag));
-  return synonym === undefined ? undefined : `Did you mean ${synonym.long}?`;
+  const formFlags = listForms(command).map((form) => form.name());
+  const meant = synonym?.long ?? findClosestMatch(flag, formFlags);
+  return meant ? `Did you mean ${meant}?` : undefined;
 };

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { describe, expect, it } from 'vitest';
 import { createProgram } from '../program';
 import { runCommand } from '../testing/run-command';
+import { listForms } from './forms';
 import { suggest } from './suggest';
 import { commandNames, commandPath, findSubcommand, flattenCommands, isLeaf } from './tree';
 import { getImpact, IMPACTS, type Impact, SYNONYMS } from './verbs';
@@ -10,6 +11,7 @@ const program = await createProgram(() => async () => undefined, { out: () => un
 const leaves = flattenCommands(program).filter(isLeaf);
 const nouns = flattenCommands(program).filter((command) => !isLeaf(command));
 const fullName = (command: Command): string => commandPath(command).join(' ');
+const forms = leaves.flatMap(listForms);
 const errorOutput = async (line: string): Promise<string> => (await runCommand(line.split(' '))).err;
 
 /** Returns the suggestions for `word` that are more harmful than `intended`. */
@@ -53,7 +55,11 @@ describe('conventions', () => {
 
   it('uses "set" and "delete" for every noun', () => {
     const others = leaves.filter((command) => ['edit', 'update', 'remove'].includes(command.name()));
-    expect(others.map(fullName)).toEqual(['quorate cluster member remove']);
+    expect(others.map(fullName)).toEqual([
+      'quorate host update',
+      'quorate host remove',
+      'quorate cluster member remove',
+    ]);
   });
 
   it('accepts -y wherever it accepts --yes', () => {
@@ -64,10 +70,16 @@ describe('conventions', () => {
     ).toEqual([]);
   });
 
+  it('has no form whose flag is a global option or an option of its command', () => {
+    const isTaken = (form: Command) =>
+      [...program.options, ...(form.parent?.options ?? [])].some(({ long = '' }) => commandNames(form).includes(long));
+    expect(forms.filter(isTaken).map(fullName)).toEqual([]);
+  });
+
   it('has no option that a global option would shadow', () => {
     const globals = program.options.flatMap(({ long, short }) => [long, short ?? long]);
     expect(
-      leaves
+      [...leaves, ...forms]
         .filter(({ options }) => options.some(({ long, short }) => globals.includes(long) || globals.includes(short)))
         .map(fullName),
     ).toEqual([]);
@@ -79,7 +91,7 @@ describe('suggestions', () => {
     ['vm rebot web', '"quorate vm reboot web"'],
     ['vm grow web 10G', '"quorate vm resize web 10G"'],
     ['vm edit web --cpus 2', '"quorate vm set web"'],
-    ['vm destroy web', '"quorate vm poweroff web" or "quorate vm delete web"'],
+    ['vm destroy web', '"quorate vm stop web" or "quorate vm delete web"'],
     ['vm describe web', '"quorate vm show web"'],
     ['vm rollback web first', '"quorate vm snapshot revert web first"'],
     ['vm snapshot web first', '"quorate vm snapshot create web first"'],
@@ -87,7 +99,9 @@ describe('suggestions', () => {
     ['vm snapshots ls web', '"quorate vm snapshot list web"'],
     ['vm web start', '"quorate vm start web"'],
     ['vms ls', '"quorate vm list"'],
-    ['nodes undrain n1', '"quorate node uncordon n1"'],
+    ['hosts drain n1', '"quorate host maintenance n1"'],
+    ['queue list', '"quorate job queue list"'],
+    ['host replace n1 --finsh', '--finish'],
     ['get vms', '"quorate vm list"'],
     ['delete web', '"quorate vm delete web"'],
     ['remove web', '"quorate vm delete web"'],
@@ -109,8 +123,7 @@ describe('suggestions', () => {
   it.each([
     'pool rename a b',
     'user rename a b',
-    'backup policy reboot',
-    'node reboot n1',
+    'cluster backup policy reboot',
     'vm snapshot rename a b',
     'vm re web',
     'vm de web',
@@ -122,6 +135,10 @@ describe('suggestions', () => {
   it.each([
     ['vm resize web --memory 2G', 'quorate vm set NAME'],
     ['vm set web --disk 20G', 'quorate vm resize NAME SIZE'],
+    ['host replace n1 --restore-vms', '--restore-vms requires --finish'],
+    ['job queue set a --pause --resume', '--resume cannot be combined with --pause'],
+    ['job queue set --pause', 'Usage: quorate job queue set --pause [options] <queue>'],
+    ['cluster rotate', 'requires one of these options: --ca, --key'],
     ['vm resize web', 'Usage: quorate vm resize [options] <vm> <size>'],
     ['vm create web tiny', 'Usage: quorate vm create [options] <name>'],
   ])('shows the correct usage for "%s"', async (line, hint) => {

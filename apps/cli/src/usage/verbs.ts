@@ -21,14 +21,15 @@ export type Impact = (typeof IMPACTS)[number];
  * impact.
  */
 const VERBS: Readonly<Record<Impact, string>> = {
-  'read-only': `actions active activity browse bundle changes check completion database deleted diff download events explain export export-password failover-safe find get history hosts list logs members metrics
-    inventory plan reboot-safe report schema show simulate ssh-config status top topology updates verify version volumes wait watch whoami`,
-  changes: `accept acknowledge add adopt approve attach clone confirm confirm-import console copy cordon check-updates create enable end enqueue fetch finish grant import keep-disk label login logout mount-nfs mute password port-forward promote
-    prune put recovery-codes release-reserve rename renew resize restore-reserve resume retry run scan set set-rules ssh start test transfer trust uncordon undelete unlock unmute unset upload use`,
-  interrupts: `abort cancel connect-lan defrag demote deny detach disable drain install-updates migrate move move-vms pause rebalance reboot
-    change-password reset-password restart restart-daemon rotate shutdown stop suspend take-over unlink unmount-nfs untrust upgrade`,
-  forces: `confirm-off poweroff reset`,
-  destroys: `add-disk apply create-pool delete delete-pool discard rebuild remove remove-disk remove-host replace replace-disk restore restore-records revert revoke undo undo-records wipe`,
+  'read-only': `browse check completion debug-bundle diff download events explain export get history list logs show simulate
+    status verify wait`,
+  changes: `accept acme add adopt attach clone console copy create enable enqueue fetch grant import label login logout mute
+    password port-forward protect prune put rename resize resume retry run scan set ssh start test unset upload use`,
+  interrupts: `2fa cancel connect-lan database detach drain ha leader maintenance migrate move move-vms pause rebalance reboot rejoin
+    repair reset-password restart rotate shutdown stop take-over unlink update upgrade`,
+  forces: `confirm-off`,
+  destroys: `add-disk apply create-pool delete delete-pool discard rebuild remove remove-disk remove-host replace replace-disk
+    restore restore-records revert revoke undo wipe`,
 };
 
 const IMPACT_BY_VERB: ReadonlyMap<string, Impact> = new Map(
@@ -72,27 +73,30 @@ export const SYNONYMS: readonly Synonyms[] = [
   {
     typed: ['edit', 'update', 'modify', 'change', 'patch', 'configure', 'set'],
     impact: 'changes',
-    meant: ['set', 'set-rules', 'put'],
+    meant: ['set', 'put'],
   },
   { typed: ['grow', 'extend', 'expand', 'blockresize'], impact: 'changes', meant: ['resize'] },
   { typed: ['tag', 'annotate'], impact: 'changes', meant: ['label'] },
   { typed: ['copy', 'cp'], impact: 'changes', meant: ['clone'] },
   { typed: ['boot', 'poweron', 'up'], impact: 'changes', meant: ['start'] },
   { typed: ['attach', 'terminal', 'exec', 'shell'], impact: 'changes', meant: ['console'] },
-  { typed: ['undrain', 'resume'], impact: 'changes', meant: ['uncordon'] },
   { typed: ['unpause', 'unfreeze', 'continue'], impact: 'changes', meant: ['resume'] },
   { typed: ['give'], impact: 'changes', meant: ['upload'] },
   { typed: ['silence'], impact: 'changes', meant: ['mute'] },
-  { typed: ['second-factor', 'totp', 'mfa'], impact: 'changes', meant: ['2fa'] },
+  { typed: ['second-factor', 'totp', 'mfa'], impact: 'interrupts', meant: ['2fa'] },
   { typed: ['suspend', 'freeze'], impact: 'interrupts', meant: ['pause'] },
   { typed: ['halt', 'down'], impact: 'interrupts', meant: ['shutdown'] },
   { typed: ['reboot'], impact: 'interrupts', meant: ['restart'] },
-  { typed: ['evacuate', 'maintenance'], impact: 'interrupts', meant: ['drain'] },
-  { typed: ['reclaim', 'defragment', 'compact'], impact: 'interrupts', meant: ['defrag'] },
-  { typed: ['refuse', 'reject'], impact: 'interrupts', meant: ['deny'] },
-  { typed: ['kill'], impact: 'forces', meant: ['poweroff', 'cancel'] },
+  {
+    typed: ['evacuate', 'maintenance', 'drain', 'undrain', 'cordon', 'uncordon'],
+    impact: 'interrupts',
+    meant: ['maintenance', 'drain'],
+  },
+  { typed: ['reclaim', 'defragment', 'defrag', 'compact'], impact: 'interrupts', meant: ['database'] },
+  { typed: ['kill', 'poweroff'], impact: 'forces', meant: ['stop', 'cancel'] },
+  { typed: ['reset'], impact: 'forces', meant: ['reboot'] },
   // In virsh "destroy" powers a VM off, and in qm it deletes the VM. Both are offered, the milder one first.
-  { typed: ['destroy'], impact: 'destroys', meant: ['poweroff', 'delete'] },
+  { typed: ['destroy'], impact: 'destroys', meant: ['stop', 'delete'] },
   { typed: ['remove', 'del', 'undefine', 'purge'], impact: 'destroys', meant: ['delete'] },
   { typed: ['snapshot-revert'], impact: 'destroys', meant: ['snapshot revert'] },
   { typed: ['snapshot-delete', 'delsnapshot'], impact: 'destroys', meant: ['snapshot delete'] },
@@ -102,9 +106,10 @@ export const SYNONYMS: readonly Synonyms[] = [
     impact: 'read-only',
     meant: ['vm'],
   },
-  { typed: ['host'], impact: 'read-only', meant: ['node'] },
+  { typed: ['server', 'servers'], impact: 'read-only', meant: ['host'] },
+  { typed: ['whoami'], impact: 'read-only', meant: ['account show'] },
   { typed: ['firewall', 'sg', 'acl'], impact: 'read-only', meant: ['security-group'] },
-  { typed: ['ceph'], impact: 'read-only', meant: ['storage'] },
+  { typed: ['ceph', 'pool', 'pools'], impact: 'read-only', meant: ['storage'] },
   { typed: ['replica', 'replicas'], impact: 'read-only', meant: ['member'] },
   { typed: ['context', 'contexts'], impact: 'read-only', meant: ['config'] },
 ];

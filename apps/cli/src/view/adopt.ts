@@ -1,4 +1,4 @@
-// Formats the text output of `quorate cluster member add`, which adopts a running host as a replica.
+// Formats the text output of `quorate host add`, which adopts a running host as a replica.
 
 import type { AdoptState } from '@quorate/core/api/adopt';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';

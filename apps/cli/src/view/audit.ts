@@ -1,4 +1,4 @@
-// Formats the text output of `quorate audit`.
+// Formats the text output of `quorate cluster audit`.
 
 import type { ListAuditOutput } from '@quorate/core/api/audit';
 import type { VerifyAuditOutput } from '@quorate/core/audit/chain';
@@ -27,7 +27,7 @@ export const formatAuditEntries = ({ entries, nextCursor, searched }: ListAuditO
           ],
           entries,
         );
-  return nextCursor === null ? list : `${list}\nOlder entries: quorate audit list --cursor ${nextCursor}\n`;
+  return nextCursor === null ? list : `${list}\nOlder entries: quorate cluster audit list --cursor ${nextCursor}\n`;
 };
 
 /** Formats the summary of an audit log whose hash chains are intact. */

@@ -1,4 +1,4 @@
-/** Formats the text output of `quorate backup policy`. */
+/** Formats the text output of `quorate cluster backup policy`. */
 import type { BackupPolicy, BackupPolicyPreview } from '@quorate/core/api/backup-policy';
 import { formatTimestamp, formatTimeUntil } from './format';
 import { formatKeyValues, formatTable } from './table';

@@ -1,4 +1,4 @@
-/** Formats the text output of `quorate backup`. The API calls a cluster backup a snapshot. */
+/** Formats the text output of `quorate cluster backup`. The API calls a cluster backup a snapshot. */
 
 import { formatEncoding } from '@quorate/core/cluster-backups/snapshots/format-encoding';
 import { isOffSite } from '@quorate/core/cluster-backups/snapshots/off-site-location';
@@ -11,7 +11,7 @@ import { type DisplayOptions, formatKeyValues, formatTable } from './table';
 
 export const formatSnapshots = (snapshots: readonly Snapshot[], nowMs: number, display?: DisplayOptions): string =>
   snapshots.length === 0
-    ? 'No cluster backups found. Create one with "quorate backup create".\n'
+    ? 'No cluster backups found. Create one with "quorate cluster backup create".\n'
     : formatTable<Snapshot>(
         [
           { title: 'NAME', cell: ({ name }) => name },

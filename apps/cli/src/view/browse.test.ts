@@ -154,10 +154,10 @@ describe('formatting a search across backups', () => {
         'schedules/x',
       ),
     ).toBe(
-      'b  skipped (stored on another replica)\na  found\n\nTo show the record, run: quorate backup browse a --record schedules/x\n',
+      'b  skipped (stored on another replica)\na  found\n\nTo show the record, run: quorate cluster backup browse a --record schedules/x\n',
     );
     expect(formatLastSeen({ found: null, searched: [], nextName: 'c' }, 'schedules/x')).toContain(
-      'To search older backups, run: quorate backup find c schedules/x',
+      'To search older backups, run: quorate cluster backup browse --find c schedules/x',
     );
     expect(formatLastSeen({ found: null, searched: [], nextName: null }, 'schedules/x')).toContain(
       'There are no older backups.',

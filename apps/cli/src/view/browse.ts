@@ -1,5 +1,5 @@
 /**
- * Formats the records in a cluster backup, and their differences from other data, for `quorate backup browse`, `diff`
+ * Formats the records in a cluster backup, and their differences from other data, for `quorate cluster backup browse`, `diff`
  * and `find`.
  */
 import type {
@@ -99,12 +99,12 @@ const OUTCOME_LABELS = {
 export const formatLastSeen = ({ found, searched, nextName }: LastSeenOutput, path: string): string => {
   const lines = searched.map(({ name, outcome }) => `${name}  ${OUTCOME_LABELS[outcome]}\n`).join('');
   if (found !== null)
-    return `${lines}\nTo show the record, run: quorate backup browse ${found.name} --record ${sanitizeLine(path)}\n`;
+    return `${lines}\nTo show the record, run: quorate cluster backup browse ${found.name} --record ${sanitizeLine(path)}\n`;
   return (
     lines +
     (nextName === null
       ? '\nThere are no older backups.\n'
-      : `\nTo search older backups, run: quorate backup find ${nextName} ${sanitizeLine(path)}\n`)
+      : `\nTo search older backups, run: quorate cluster backup browse --find ${nextName} ${sanitizeLine(path)}\n`)
   );
 };
 

@@ -6,7 +6,7 @@ import { formatTable } from './table';
 type Row = Certificate & { readonly replica: string };
 
 /**
- * Formats the output of `quorate certificate list`: one row per certificate, earliest expiration first, followed by the
+ * Formats the output of `quorate cluster certificate list`: one row per certificate, earliest expiration first, followed by the
  * replicas that did not respond.
  */
 export const formatCertificates = ({ replicas, now }: ListCertificatesOutput): string => {

@@ -49,7 +49,7 @@ describe('formatDatabaseUsage', () => {
 
   it('shows how to free space, and no forecast, when the database is full', () => {
     const text = formatDatabaseUsage(usage({ isFull: true, fullInMs: 0 }));
-    expect(text).toContain('quorate cluster defrag');
+    expect(text).toContain('quorate cluster database --defrag');
     expect(text).not.toContain('full in');
   });
 

@@ -1,4 +1,4 @@
-// Formats the text output of `quorate cluster database` and `quorate cluster defrag`.
+// Formats the text output of `quorate cluster database` and `quorate cluster database --defrag`.
 
 import { BUDGET_TITLES, type DatabaseUsage } from '@quorate/core/api/database';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
@@ -39,7 +39,9 @@ export const formatDatabaseUsage = (usage: DatabaseUsage): string => {
     `quota ${formatBytes(quotaBytes)}${inUseBytes === null ? '' : `; ${formatBytes(inUseBytes)} in use on ${sanitizeLine(usage.replica)}, including old revisions`}`,
     formatSpace(usage),
     ...(usage.isFull
-      ? ['The database is full and accepts only reads and deletes. Run "quorate cluster defrag" to free space.']
+      ? [
+          'The database is full and accepts only reads and deletes. Run "quorate cluster database --defrag" to free space.',
+        ]
       : []),
     ...(fullInMs === null || usage.isFull
       ? []

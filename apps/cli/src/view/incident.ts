@@ -17,9 +17,9 @@ const COMMANDS = {
   'show-host-disks': 'host disk list',
   'replace-disk': 'storage replace-disk',
   'show-storage': 'storage status',
-  'show-pool': 'pool show',
+  'show-pool': 'storage show',
   'show-vm': 'vm show',
-  'show-cluster-backups': 'backup status',
+  'show-cluster-backups': 'cluster backup status',
   'show-vm-backups': null,
   'show-help': null,
 } as const satisfies Record<NextStep['action'], string | null>;

@@ -1,4 +1,4 @@
-// Formats join tokens for `quorate cluster join-token` and `quorate node token`.
+// Formats join tokens for `quorate cluster join-token` and `quorate host add`.
 
 import type { CreateJoinTokenOutput, JoinToken } from '@quorate/core/api/join-tokens';
 import { formatTime } from '@quorate/core/text/format';
@@ -29,7 +29,7 @@ export const formatCreatedJoinToken = (created: CreateJoinTokenOutput, nowMs: nu
 
 /** Formats a table of join tokens, followed by a table of their uses. */
 export const formatJoinTokens = (tokens: readonly JoinToken[], nowMs: number): string => {
-  if (tokens.length === 0) return 'No join tokens found. Create one with "quorate cluster join-token create".\n';
+  if (tokens.length === 0) return 'No join tokens found. Create one with "quorate host add".\n';
   const list = formatTable<JoinToken>(
     [
       { title: 'ID', cell: (token) => token.id },

@@ -1,4 +1,4 @@
-/** Formats the plan of `quorate apply`, `quorate diff` and `quorate delete`. */
+/** Formats the plan of `quorate apply`, `quorate apply --diff` and `quorate delete`. */
 
 import type { FieldChange, PlannedResource } from '@quorate/core/api/manifests';
 import { countActions, formatFieldPath, listVmsToRestart } from '@quorate/core/manifests/plan-review';

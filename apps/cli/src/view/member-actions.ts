@@ -3,7 +3,7 @@ import { MEMBER_ACTIONS, type MemberAction, type Permission } from '@quorate/cor
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatTable } from './table';
 
-/** Formats the output of `quorate cluster member actions`: whether each action is allowed on a member, and why not. */
+/** Formats the output of `quorate cluster member list --actions`: whether each action is allowed on a member, and why not. */
 export const formatMemberActions = (member: Member, actions: Readonly<Record<MemberAction, Permission>>): string => {
   const title = `${member.name === '' ? '(not started)' : member.name} (${member.id}): ${member.role}${member.isLeader ? ', leader' : ''}, ${member.phase}`;
   return `${sanitizeLine(title)}\n\n${formatTable(

@@ -1,4 +1,4 @@
-// Formats the output of `quorate metrics` as tables with sparklines.
+// Formats the output of `quorate host history --all` as tables with sparklines.
 
 import type { TrendsOutput } from '@quorate/core/api/diagnostics';
 import { TREND_METRICS } from '@quorate/core/health/trend-metrics';

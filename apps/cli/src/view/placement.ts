@@ -1,4 +1,4 @@
-/** Formats the output of `vm explain`, `node drain`, `cluster rebalance` and `cluster simulate`. */
+/** Formats the output of `vm show --placement`, `host maintenance --vms-only`, `cluster rebalance` and `cluster simulate`. */
 import type { ExplainVmOutput, NodeVerdict, PlanRebalanceOutput } from '@quorate/core/api/placement';
 import type { NodeFailure, VmFailureOutcome } from '@quorate/core/placement/placement-reports';
 import type { PlannedMigration } from '@quorate/core/vms/downtime';

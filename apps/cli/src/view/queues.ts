@@ -1,4 +1,4 @@
-// Formats the text output of `quorate queue`.
+// Formats the text output of `quorate job queue`.
 
 import type { Queue } from '@quorate/core/api/jobs';
 import { JOB_PHASES } from '@quorate/core/jobs/phase';

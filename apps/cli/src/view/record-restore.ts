@@ -1,4 +1,4 @@
-/** Formats the text output of `quorate backup restore-records` and `quorate backup undo-records`. */
+/** Formats the text output of `quorate cluster backup restore-records` and `quorate cluster backup restore-records --undo`. */
 import type {
   ApplyRecordRestoreOutput,
   PlannedRecord,
@@ -58,7 +58,7 @@ const formatDetail = ({ action, fields, reason }: PlannedRecord): string => {
 export const formatRecordsRestored = ({ restore, counts }: ApplyRecordRestoreOutput): string => {
   const others = `${counts.equal} unchanged, ${counts.refused} rejected`;
   if (restore === null) return `No records were restored (${others}).\n`;
-  return `Restored ${count(restore.written, 'record')} (${others}).\nTo undo this within 24 hours, run: quorate backup undo-records ${restore.id}\n`;
+  return `Restored ${count(restore.written, 'record')} (${others}).\nTo undo this within 24 hours, run: quorate cluster backup restore-records --undo ${restore.id}\n`;
 };
 
 /** Formats a table of the record restores of the last 24 hours. */

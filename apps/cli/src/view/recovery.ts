@@ -1,4 +1,4 @@
-// Formats the text output of `quorate recover`, which recovers a cluster from a permanent quorum loss.
+// Formats the text output of `quorate cluster recover`, which recovers a cluster from a permanent quorum loss.
 
 import type {
   Recovery,
@@ -45,7 +45,10 @@ export const formatRecoveryStatus = (status: RecoveryStatus): string => {
     formatKeyValues([
       ['replica', `${status.name}, generation ${status.generation}`],
       ['quorum', lostForMs === null ? 'available' : `lost for ${formatSeconds(Math.floor(lostForMs / 1_000))}`],
-      ['can recover', status.rejection === null ? 'yes: quorate recover plan' : `no: ${status.rejection}`],
+      [
+        'can recover',
+        status.rejection === null ? 'yes: quorate cluster recover apply --dry-run' : `no: ${status.rejection}`,
+      ],
     ]),
     recovery === null ? 'No recovery has been run on this host.\n' : formatKeyValues(recoveryRows(recovery)),
   ];

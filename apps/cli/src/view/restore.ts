@@ -1,4 +1,4 @@
-// Formats the text output of `quorate restore`.
+// Formats the text output of `quorate cluster restore`.
 
 import type {
   RestorePlan,
@@ -36,7 +36,9 @@ export const formatRestorePlan = (plan: RestorePlan): string => {
       ['replicas', plan.replicas.join(', ')],
     ]),
     formatChecks(plan.checks),
-    plan.preview === null ? '' : formatPreview(plan.preview, `quorate restore changes --backup ${plan.name}`),
+    plan.preview === null
+      ? ''
+      : formatPreview(plan.preview, `quorate cluster restore status --changes --backup ${plan.name}`),
     changes.length === 0 ? 'The record counts would not change.\n' : formatTable(changeColumns, changes),
     plan.consequences.map((line) => `- ${sanitizeLine(line)}\n`).join(''),
     plan.isAllowed ? '' : 'The restore cannot start. Apply the fix shown for each failed check.\n',
@@ -46,7 +48,7 @@ export const formatRestorePlan = (plan: RestorePlan): string => {
 
 /** Formats the changes and the consequences of an undo. */
 export const formatUndoPlan = ({ id, preview, consequences }: UndoPlan): string =>
-  `${formatPreview(preview, `quorate restore changes --undo ${id}`)}\n${formatLines(consequences.map((line) => `- ${line}`))}`;
+  `${formatPreview(preview, `quorate cluster restore status --changes --undo ${id}`)}\n${formatLines(consequences.map((line) => `- ${line}`))}`;
 
 /** Formats each change with its details. */
 export const formatChanges = (changes: readonly RestoreChange[]): string => formatLines(formatChangeLines(changes));
@@ -66,13 +68,15 @@ export const formatReview = (review: RestoreReview): string =>
     `Review of ${review.id}: ${describeChangeCounts(review)}`,
     ...listReviewWarnings(review),
     describeReviewState(review),
-    ...(review.counts.total === 0 ? [] : ['To list the changes, run: quorate restore changes']),
+    ...(review.counts.total === 0 ? [] : ['To list the changes, run: quorate cluster restore status --changes']),
     ...(review.state === 'pending' && review.counts.decisions > 0
-      ? ['Records marked [DECIDE] return to the backup only with: quorate restore accept --roll-back ID (or "all")']
+      ? [
+          'Records marked [DECIDE] return to the backup only with: quorate cluster restore accept --roll-back ID (or "all")',
+        ]
       : []),
   ]);
 
-/** Formats everything that `quorate restore status` reports. A restore on a single host has only a review. */
+/** Formats everything that `quorate cluster restore status` reports. A restore on a single host has only a review. */
 export const formatRestoreReport = ({ restore, refused, review }: RestoreStatusOutput): string => {
   const parts = [
     ...(restore === null && review !== null ? [] : [formatRestoreStatus(restore)]),
@@ -95,7 +99,7 @@ export const formatRestoreStatus = (restore: RestoreStatus | null): string => {
       ['phase', restorePhaseText(restore.phase)],
       ['reason', restore.reason],
       ['records', restore.counts === null ? null : describeCounts(restore.counts)],
-      ['can be undone', restore.canUndo ? `yes: quorate restore undo ${restore.id}` : 'no'],
+      ['can be undone', restore.canUndo ? `yes: quorate cluster restore undo ${restore.id}` : 'no'],
     ]),
     formatTable(replicaColumns, restore.replicas),
   ];

@@ -62,7 +62,7 @@ export const formatSafety = (
   );
   const soleData = hosts.flatMap((host) => listSoleData(host).map((data) => `${host.name}: ${data}`));
   const unprotected = backupGaps.map(({ name, gap }) => `${name}: ${gap && BACKUP_GAPS[gap]}`);
-  const backupFix = '  to fix: quorate vm backup create NAME, or quorate vm backup policy create\n';
+  const backupFix = '  to fix: quorate backup create NAME, or quorate backup policy create\n';
   return [
     hostTable + (hosts.length > MAX_HOSTS ? `and ${hosts.length - MAX_HOSTS} more hosts (see -o json)\n` : ''),
     formatList('VMs that stay down if their host fails', stranded, vms.withoutFailover),
@@ -87,8 +87,8 @@ const formatList = (title: string, entries: readonly string[], total: number): s
 const getFix = ({ name, reason }: StrandedVm, hasSharedPool: boolean): string => {
   if (reason === 'no-quorum') return 'add a replica, or repair the voters that are down';
   if (reason === 'no-storage') return 'check quorate storage status';
-  if (reason === 'ha-suspended') return 'check quorate ha status';
-  if (reason === 'no-target') return `add a node, or check quorate vm explain ${name}`;
+  if (reason === 'ha-suspended') return 'check quorate cluster ha';
+  if (reason === 'no-target') return `add a node, or check quorate vm show --placement ${name}`;
   const enableHa = `quorate vm set ${name} --ha`;
   if (reason === 'ha-disabled') return enableHa;
   const migrate = `quorate vm migrate ${name} --pool POOL, then ${enableHa}`;

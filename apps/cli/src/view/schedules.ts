@@ -1,4 +1,4 @@
-// Formats the text output of `quorate schedule`.
+// Formats the text output of `quorate job schedule`.
 
 import type { ListSchedulesOutputSchema, Schedule } from '@quorate/core/api/schedules';
 import { formatDuration } from '@quorate/core/text/duration';
@@ -17,7 +17,7 @@ export const formatSchedules = (
       ? ''
       : `\nThese schedules cannot be read and are not running: ${sanitizeLine(unreadable.join(', '))}. Recreate or delete them.\n`;
   if (schedules.length === 0)
-    return `No schedules found. Create one with "quorate schedule set NAME --every 1h --kind KIND".\n${unreadableNotice}`;
+    return `No schedules found. Create one with "quorate job schedule set NAME --every 1h --kind KIND".\n${unreadableNotice}`;
   const list = formatTable<Schedule>(
     [
       { title: 'NAME', cell: ({ name }) => name },

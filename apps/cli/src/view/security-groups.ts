@@ -65,7 +65,8 @@ export const formatGroup = (group: SecurityGroup): string => {
 };
 
 export const formatGroups = (groups: readonly SecurityGroup[], display: DisplayOptions): string => {
-  if (groups.length === 0) return 'No security groups found. To create one, run "quorate security-group create".\n';
+  if (groups.length === 0)
+    return 'No security groups found. To create one, run "quorate network security-group create".\n';
   return formatTable<SecurityGroup>(
     [
       NAME_COLUMN,

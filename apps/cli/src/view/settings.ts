@@ -5,7 +5,7 @@ import { formatTime } from '@quorate/core/text/format';
 import { formatKeyValues, formatTable } from './table';
 
 /**
- * Formats the output of `quorate settings show`: a replica's versions, Raft timers and settings. Settings with their
+ * Formats the output of `quorate settings list --local`: a replica's versions, Raft timers and settings. Settings with their
  * default value are omitted unless `includeDefaults` is true.
  */
 export const formatSettings = (output: SettingsOutput, includeDefaults: boolean): string => {

@@ -23,7 +23,7 @@ const STATE_NOTES = {
   disabled: 'Replicated storage is not enabled. To list the available disks, run "quorate storage enable --dry-run".',
   incomplete: 'The set-up is running or has failed. To follow or resume it, run "quorate storage enable".',
   detached:
-    'Hosts run Ceph, but the cluster has no storage pool for it. To use its data, run "quorate storage attach".',
+    'Hosts run Ceph, but the cluster has no storage pool for it. To use its data, run "quorate storage enable --attach".',
   lost: 'No host has the Ceph files of the storage pool.',
   enabled: null,
 } as const satisfies Record<StorageStatus['state'], string | null>;

@@ -48,7 +48,7 @@ export const formatPolicy = (policy: VmBackupPolicy, terminal: Terminal): string
 
 export const formatPolicies = (policies: readonly VmBackupPolicy[], terminal: Terminal): string => {
   if (policies.length === 0)
-    return 'No VM backup policies found. To create a policy, run "quorate vm backup policy create".\n';
+    return 'No VM backup policies found. To create a policy, run "quorate backup policy create".\n';
   return formatTable<VmBackupPolicy>(
     [
       NAME_COLUMN,

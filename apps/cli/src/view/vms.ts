@@ -259,5 +259,5 @@ export const formatVm = (vm: Vm, nowMs: number): string => {
 
 const formatUnconfirmedImport = ({ metadata, status: { imported, task } }: Vm): string | null => {
   if (imported?.isSourceOff !== false || task?.kind === 'vm.import') return null;
-  return `${describeImportResult(imported)} To allow a start, shut down the source and run "quorate vm confirm-import ${metadata.fullName}".`;
+  return `${describeImportResult(imported)} To allow a start, shut down the source and run "quorate vm import --confirm ${metadata.fullName}".`;
 };

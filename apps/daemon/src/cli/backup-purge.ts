@@ -51,7 +51,7 @@ const selectBackups = async (callApi: LocalApi, named: readonly string[], { clus
   if (unknown !== undefined)
     throw new AppError('NOT_FOUND', {
       message: `${unknown} is not a deleted backup`,
-      hint: 'Run "quorate backup deleted" or "quorate vm backup list --deleted" to list the deleted backups.',
+      hint: 'Run "quorate cluster backup list --deleted" or "quorate backup list --deleted" to list the deleted backups.',
     });
   const allNames = cluster ? snapshots.map(({ name }) => name) : [];
   return {

@@ -127,7 +127,7 @@ const readJoinToken = async (ticketOptions: {
       parsed.reason === 'mistyped'
         ? 'the join token has an invalid checksum and may be mistyped'
         : 'invalid join token: expected a value that starts with qrt_join_',
-    hint: 'Copy the complete token again, or create a new one with "quorate cluster join-token create".',
+    hint: 'Copy the complete token again, or create a new one with "quorate host add".',
   });
 };
 

@@ -195,7 +195,7 @@ const readTicketOptions = (options: JoinOptions): Omit<Ticket, 'token'> & { toke
   if (missing.length > 0 || options.cpUrl === undefined || options.caFingerprint === undefined)
     throw new AppError('INVALID_INPUT', {
       message: `missing ${missing.join(' and ')}`,
-      hint: 'Copy the complete command printed by "quorate cluster join-token create", or use --invite.',
+      hint: 'Copy the complete command printed by "quorate host add", or use --invite.',
     });
   if ((options.token === undefined) === (options.tokenPath === undefined))
     throw new AppError('INVALID_INPUT', {

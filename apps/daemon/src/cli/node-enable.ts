@@ -184,9 +184,11 @@ const enableReplica = async (options: ConfigOptions, dataDir: string, print: Pri
   const speed = node.accel === 'kvm' ? 'with KVM' : 'without KVM, so VMs are emulated and slow';
   if (node.kvmFailure) print(`warning: KVM is not available: ${node.kvmFailure}`);
   if (node.state === 'maintenance')
-    print(`node ${name} is enabled but in maintenance mode. To place VMs on it, run "quorate node uncordon ${name}".`);
+    print(
+      `node ${name} is enabled but in maintenance mode. To place VMs on it, run "quorate host set --schedulable ${name}".`,
+    );
   else if (node.state === 'cordoned')
-    print(`node ${name} is enabled but cordoned. To place VMs on it, run "quorate node uncordon ${name}".`);
+    print(`node ${name} is enabled but cordoned. To place VMs on it, run "quorate host set --schedulable ${name}".`);
   else print(`node ${name} is ready (${speed})`);
 };
 

@@ -103,7 +103,7 @@ const agentCommand = (): Command =>
   )
     .option(
       '--invite <invitation>',
-      'join the cluster with the invitation from "quorate node token create", then start the systemd unit if it is installed',
+      'join the cluster with the invitation from "quorate host add --vms-only", then start the systemd unit if it is installed',
     )
     .option('--name <name>', 'name of the new node, used with --invite (default: the hostname)')
     .option('--foreground', 'after joining with --invite, run in the foreground instead of starting the systemd unit')

@@ -37,7 +37,7 @@ type Options = ConfigOptions & {
 };
 
 const LOST_REVOCATIONS_NOTE =
-  'Lost writes can include revocations and network rules. After the recovery, repeat the latest of those changes, and then run "quorate restore accept".';
+  'Lost writes can include revocations and network rules. After the recovery, repeat the latest of those changes, and then run "quorate cluster restore accept".';
 const NEVER_ABORTED = new AbortController().signal;
 
 export const recoverCommand = (): Command => {
@@ -215,7 +215,7 @@ const requireNoBlockers = (recoveryPlan: RecoveryPlan, options: Options): void =
 const formatNextSteps = ({ paths }: RecoverHost, state: RecoveryState): string => `
 Next steps:
   1. Start this replica: systemctl start quorated
-  2. Create a join token: quorate cluster join-token create
+  2. Create a join token: quorate host add
   3. On each new or wiped host, run: quorated join --invite qri_… --name NAME
 
 Replicas from before the recovery exit with an error when they start. Rejoin them with "quorated join … --force".

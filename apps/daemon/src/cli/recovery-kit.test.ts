@@ -26,7 +26,7 @@ it('explains how to attach the replicated storage, and extracts its key without 
   await recoveryKitCommand().parseAsync([...open, '--json'], { from: 'user' });
 
   const output = write.mock.calls.map(([text]) => text).join('');
-  expect(output).toContain('quorate storage attach --pool ceph');
+  expect(output).toContain('quorate storage enable --attach --pool ceph');
   expect(output).toContain('--ceph-pool vms --monitor 10.0.0.1,10.0.0.2 --ceph-user quorate');
   expect(output).toContain('"fsid":"f"');
   expect(output).not.toContain(storage.key);

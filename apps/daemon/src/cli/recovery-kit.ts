@@ -85,9 +85,9 @@ type KitSummary = {
 
 const formatStorage = ({ fsid, storagePool, cephPool, monitors, user }: Omit<KitStorage, 'key'>): string => `
 The kit also contains the client key of the replicated storage (Ceph cluster ${fsid}).
-If a restored cluster lacks this storage, run "quorate storage attach --pool ${storagePool}".
+If a restored cluster lacks this storage, run "quorate storage enable --attach --pool ${storagePool}".
 To use the VM disks from a cluster that does not manage the storage hosts, extract ${CEPH_KEY_FILE} with --to and run:
-  quorate pool create ${storagePool} --type rbd --node NODE --ceph-pool ${cephPool} --monitor ${monitors.join(',')} --ceph-user ${user} --ceph-key-file ${CEPH_KEY_FILE}
+  quorate storage create ${storagePool} --type rbd --node NODE --ceph-pool ${cephPool} --monitor ${monitors.join(',')} --ceph-user ${user} --ceph-key-file ${CEPH_KEY_FILE}
 Ceph accepts connections only from the addresses of the original cluster's nodes.
 `;
 

@@ -114,7 +114,7 @@ describe('a replica that was removed', { timeout: 240_000 }, () => {
       .toEqual(['CERTIFICATE_REVOKED', 'CERTIFICATE_REVOKED', 'CERTIFICATE_REVOKED']);
     await expect.poll(attacker.reachesEtcd, POLL_OPTIONS).toBe(false);
     await expect.poll(rejoinRequests, POLL_OPTIONS).toEqual(['n1 waiting']);
-    expect(secondDaemon.stdout()).toContain('quorate cluster rejoin approve n1');
+    expect(secondDaemon.stdout()).toContain('quorate cluster member rejoin --approve n1');
     await first.call('mutation', 'cluster.approveRejoin', { name: 'n1' });
     await expect.poll(voters, POLL_OPTIONS).toEqual(['n0', 'n1']);
     await expect

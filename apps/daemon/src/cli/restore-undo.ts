@@ -65,7 +65,7 @@ const undoCommand = (): Command =>
     .addHelpText(
       'after',
       `
-If the cluster has quorum, use "quorate restore undo" instead, which undoes the restore on all replicas.
+If the cluster has quorum, use "quorate cluster restore undo" instead, which undoes the restore on all replicas.
 Otherwise, stop quorated on every host, run this command on each host, and start quorated again.
 
 Examples:
@@ -118,7 +118,7 @@ const requireOthersStopped = async (host: RecoverHost, { toGeneration, undoes }:
   if (running.length === 0) return;
   throw new AppError('RESTORE_REFUSED', {
     message: `cannot undo the restore on this host alone while other replicas are running: ${running.map(({ name, generation }) => `${name} (generation ${generation})`).join(', ')}`,
-    hint: `Run "quorate restore undo ${undoes}" to undo it on all replicas. If the cluster has no quorum, stop quorated on every host, then run this command on each host.`,
+    hint: `Run "quorate cluster restore undo ${undoes}" to undo it on all replicas. If the cluster has no quorum, stop quorated on every host, then run this command on each host.`,
     data: { running },
   });
 };
@@ -135,7 +135,7 @@ const describeUndo = ({ undoes, voters, toGeneration }: RestoreOperation): strin
 
 const describePreview = (preview: RestorePreview | null): string => {
   if (preview === null)
-    return '\nThe changes cannot be listed on this host. "quorate restore changes" lists them after the undo.\n';
+    return '\nThe changes cannot be listed on this host. "quorate cluster restore status --changes" lists them after the undo.\n';
   const lines = [describeChangeCounts(preview), ...formatChangeLines(preview.changes), ...listReviewWarnings(preview)];
   return `\n${lines.join('\n')}\n`;
 };

@@ -188,6 +188,6 @@ describe('a replica with a separate backup disk', { tags: ['extended'] }, () => 
     const { bavail, bsize } = await statfs(disk);
     await writeFile(join(disk, 'filler'), new Uint8Array(bavail * bsize - 60 * 2 ** 20));
     expect(await backUp()).toBe('DISK_FULL');
-    await expect.poll(remedy, POLL_OPTIONS).toContain('"quorate backup policy set --dir DIR"');
+    await expect.poll(remedy, POLL_OPTIONS).toContain('"quorate cluster backup policy set --dir DIR"');
   });
 });

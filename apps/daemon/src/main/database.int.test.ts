@@ -69,7 +69,7 @@ describe('a full database', () => {
       .poll(async () => (await getStatus()).healthChecks.map(({ code }) => code), { timeout: 10_000 })
       .toContain('ALARM_NOSPACE');
     expect((await getStatus()).healthChecks.find(({ code }) => code === 'ALARM_NOSPACE')?.remedy).toContain(
-      'quorate cluster defrag',
+      'quorate cluster database --defrag',
     );
     await expect(replica.call('query', 'events.list', { limit: 5 })).resolves.toMatchObject({
       events: expect.any(Array),

@@ -271,7 +271,7 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
       (await query(HostOperationPlanSchema, 'hostOperations.plan', { kind: 'reboot', name: 'n1' })).hosts[0]?.blockers;
     expect(await listBlockers()).toEqual([]);
     responds = true;
-    expect(await listBlockers()).toEqual([expect.stringContaining('storage attach')]);
+    expect(await listBlockers()).toEqual([expect.stringContaining('storage enable --attach')]);
 
     await mutate('storage.attach', {});
     for (const force of [false, true])

@@ -149,7 +149,7 @@ const waitForRetry = async (
         }
         if (response?.verdict === 'waiting' && !hasLoggedPendingApproval) {
           hasLoggedPendingApproval = true;
-          const approve = `quorate cluster rejoin approve ${failedRun.config.etcd.name}`;
+          const approve = `quorate cluster member rejoin --approve ${failedRun.config.etcd.name}`;
           logger.warn({ approve }, 'waiting for an administrator to approve the rejoin request on another replica');
         }
       }

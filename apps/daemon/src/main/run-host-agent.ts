@@ -61,7 +61,7 @@ export const runHostAgent = async (options: HostAgentOptions): Promise<'stopped'
     if (role === null && isFirstRun)
       throw new AppError('CONFIG_INVALID', {
         message: 'this host is not a node',
-        hint: 'On a replica, run "sudo quorated node enable". To join another host as a node, run "quorate node token create" on a replica, and then the printed command on that host.',
+        hint: 'On a replica, run "sudo quorated node enable". To join another host as a node, run "quorate host add --vms-only" on a replica, and then the printed command on that host.',
       });
     const result = role === null ? 'stopped' : await runOnce(options, config, role);
     if (result !== 'restart') return result;

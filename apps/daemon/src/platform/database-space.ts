@@ -50,11 +50,11 @@ const SHORTAGE_MESSAGES = {
   data: {
     message:
       'the etcd database has no space left for jobs and keys, because the rest is reserved for VMs, backups and membership',
-    hint: 'Retry later. If the error persists, run "quorate cluster defrag", which lists the data that uses the most space, and delete jobs or keys that you no longer need. Alternatively, increase etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
+    hint: 'Retry later. If the error persists, run "quorate cluster database --defrag", which lists the data that uses the most space, and delete jobs or keys that you no longer need. Alternatively, increase etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
   },
   file: {
     message: "an etcd member's database file has nearly reached its quota, so new jobs and keys are rejected",
-    hint: 'Run "quorate cluster defrag" to shrink the file.',
+    hint: 'Run "quorate cluster database --defrag" to shrink the file.',
   },
 } satisfies Record<SpaceShortage, { message: string; hint: string }>;
 

@@ -38,15 +38,25 @@ const loseAndRecover = async ({ cluster }: ScenarioContext, generation: number):
   if (survivor === undefined) throw new Error('there is no replica');
   await Promise.all(lost.map((replica) => replica.killAll()));
   if (generation > 2 && lost[0] !== undefined) await markJoinAsUnfinished(lost[0]);
-  const canRecover = async () => (await runCliJson(survivor, ['recover', 'status'])).rejection === null;
+  const canRecover = async () => (await runCliJson(survivor, ['cluster', 'recover', 'status'])).rejection === null;
   await waitFor(canRecover, { ...WAIT, description: `${survivor.name} to allow a recovery` });
-  await runCli(survivor, ['recover', 'apply', '--confirm', `${survivor.name}-g${generation}`, '--accept-loss']);
-  await waitFor(async () => (await runCliJson(survivor, ['recover', 'status'])).recovery?.outcome === 'done', {
-    ...WAIT,
-    description: `${survivor.name} to finish the recovery`,
-  });
+  await runCli(survivor, [
+    'cluster',
+    'recover',
+    'apply',
+    '--confirm',
+    `${survivor.name}-g${generation}`,
+    '--accept-loss',
+  ]);
+  await waitFor(
+    async () => (await runCliJson(survivor, ['cluster', 'recover', 'status'])).recovery?.outcome === 'done',
+    {
+      ...WAIT,
+      description: `${survivor.name} to finish the recovery`,
+    },
+  );
   await survivor.waitReady(WAIT);
-  await runCli(survivor, ['restore', 'accept', '--yes']);
+  await runCli(survivor, ['cluster', 'restore', 'accept', '--yes']);
   for (const replica of lost) replica.start();
   await cluster.waitVoters(survivor, ALL, WAIT.timeoutMs);
 };
@@ -61,11 +71,11 @@ export const administration = defineClusterTopic({
       fault:
         'Two of three replicas are lost, the cluster is recovered, and both replicas rejoin. The same two replicas are then lost again.',
       expected: 'The cluster can be recovered from the same replica a second time, with the same steps.',
-      manualAction: 'Run "quorate recover apply", or open Disaster recovery in the dashboard.',
+      manualAction: 'Run "quorate cluster recover apply", or open Disaster recovery in the dashboard.',
       execute: async (context) => {
         await loseAndRecover(context, 2);
         const survivor = context.cluster.replica(0);
-        await waitFor(async () => (await runCliJson(survivor, ['recover', 'status'])).recovery.isPast, {
+        await waitFor(async () => (await runCliJson(survivor, ['cluster', 'recover', 'status'])).recovery.isPast, {
           ...WAIT,
           description: 'the first recovery to be marked as past',
         });
@@ -81,14 +91,16 @@ export const administration = defineClusterTopic({
       manualAction: 'Run "quorate task resume ca.rotate" after you have updated the clients.',
       execute: async ({ cluster }) => {
         const replica = cluster.replica(0);
-        await runCli(replica, ['ca', 'rotate', 'start', '--pause', '--yes', '--no-wait']);
+        await runCli(replica, ['cluster', 'rotate', '--ca', '--pause', '--yes', '--no-wait']);
         const rotation = () => runCliJson(replica, ['task', 'show', 'ca.rotate']);
         await waitFor(async () => (await rotation().catch(() => null))?.state === 'paused', {
           ...WAIT,
           description: 'every replica to trust both CAs',
         });
         const { from, to } = (await rotation()).result;
-        const publishedCount = (await runCli(replica, ['ca', 'bundle'])).match(/BEGIN CERTIFICATE/g)?.length;
+        const publishedCount = (await runCli(replica, ['cluster', 'certificate', 'show', '--ca'])).match(
+          /BEGIN CERTIFICATE/g,
+        )?.length;
         if (publishedCount !== 2) throw new Error(`${publishedCount} CAs are published`);
         await runCli(replica, ['task', 'resume', 'ca.rotate', '--no-wait']);
         await waitFor(async () => (await rotation().catch(() => null))?.state === 'succeeded', {
@@ -139,25 +151,25 @@ export const administration = defineClusterTopic({
       fault: 'A replica is removed while a schedule is configured to run its jobs only on that replica.',
       expected:
         'The removal plan lists the schedule, and a health check fails until the schedule is changed. Jobs do not accumulate.',
-      manualAction: 'Run "quorate schedule set NAME --replica …" to choose another replica.',
+      manualAction: 'Run "quorate job schedule set NAME --replica …" to choose another replica.',
       needsNewCluster: true,
       execute: async (context) => {
         const { cluster } = context;
         const survivor = cluster.replica(0);
         const leaving = cluster.replica(2);
         const setSchedule = (...args: string[]) =>
-          survivor.quorate(['schedule', 'set', 'often', ...args], { timeoutMs: 30_000 });
+          survivor.quorate(['job', 'schedule', 'set', 'often', ...args], { timeoutMs: 30_000 });
         const scheduleArgs = ['--every', '1s', '--kind', 'maintenance.compact', '--overlap', 'skip'];
         const unknownReplicaResult = await setSchedule(...scheduleArgs, '--replica', 'nosuch');
         if (unknownReplicaResult.code === 0 || !unknownReplicaResult.stderr.includes('nosuch'))
           throw new Error(`an unknown replica name was accepted: ${unknownReplicaResult.stdout}`);
-        expectSuccess('quorate schedule set', await setSchedule(...scheduleArgs, '--replica', leaving.name));
+        expectSuccess('quorate job schedule set', await setSchedule(...scheduleArgs, '--replica', leaving.name));
         const plan = await removeMember(survivor, leaving.name);
         if (!plan.includes('the schedule often')) throw new Error(`the plan does not list the schedule: ${plan}`);
         const isReported = async () =>
           (await cluster.status(survivor)).healthChecks.some(({ code }) => code === 'JOBS_WITHOUT_WORKER');
         await waitFor(isReported, { ...WAIT, description: 'JOBS_WITHOUT_WORKER to be reported' });
-        expectSuccess('quorate schedule set', await setSchedule('--replica', survivor.name));
+        expectSuccess('quorate job schedule set', await setSchedule('--replica', survivor.name));
         await waitFor(async () => !(await isReported()), { ...WAIT, description: 'JOBS_WITHOUT_WORKER to clear' });
         return 'The removal plan listed the schedule. The health check failed until the schedule was changed.';
       },

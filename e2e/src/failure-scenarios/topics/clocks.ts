@@ -46,7 +46,7 @@ const createSchedule = async (replica: Replica, name: string, ...timing: string[
     '--timeout',
     '1s',
   ];
-  expectSuccess('quorate schedule set', await replica.quorate(['schedule', 'set', name, ...timing, ...job]));
+  expectSuccess('quorate job schedule set', await replica.quorate(['job', 'schedule', 'set', name, ...timing, ...job]));
 };
 
 type ScheduleStatus = {
@@ -55,7 +55,7 @@ type ScheduleStatus = {
   readonly missedTicks: number;
 };
 const showSchedule = async (replica: Replica, name: string): Promise<ScheduleStatus> => {
-  const { stdout } = await replica.quorate(['schedule', 'show', name, '--json']);
+  const { stdout } = await replica.quorate(['job', 'schedule', 'show', name, '--json']);
   const output: unknown = JSON.parse(stdout);
   return (
     typeof output === 'object' && output !== null && 'schedule' in output ? output.schedule : output

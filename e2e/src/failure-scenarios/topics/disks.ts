@@ -250,7 +250,7 @@ export const disks = defineClusterTopic({
         'One replica starts with outdated etcd data, for example from a restored disk image. The other replicas have restarted since that data was saved.',
       expected:
         'The replica does not vote, because it has lost writes that it previously acknowledged. The replica requests to rejoin the cluster.',
-      manualAction: 'Run "quorate cluster rejoin approve NAME" on another replica.',
+      manualAction: 'Run "quorate cluster member rejoin --approve NAME" on another replica.',
       execute: async (context) => {
         const { cluster } = context;
         const first = cluster.replica(0);
@@ -274,7 +274,8 @@ export const disks = defineClusterTopic({
           ...WAIT,
           description: 'the replica to detect the outdated data',
         });
-        const approve = async () => (await first.quorate(['cluster', 'rejoin', 'approve', replica.name])).code === 0;
+        const approve = async () =>
+          (await first.quorate(['cluster', 'member', 'rejoin', '--approve', replica.name])).code === 0;
         await waitFor(approve, { ...WAIT, description: 'the rejoin request', everyMs: 500 });
         await cluster.waitVoters(first, ALL, WAIT.timeoutMs);
         return (

@@ -17,13 +17,13 @@ const ALL = ['quorate-0', 'quorate-1', 'quorate-2'];
 const hasHealthCheck = async ({ cluster }: ScenarioContext, replica: Replica, code: string) =>
   (await cluster.status(replica)).healthChecks.some((check) => check.code === code);
 
-/** Creates a cluster backup with `quorate backup create` and returns its path. */
+/** Creates a cluster backup with `quorate cluster backup create` and returns its path. */
 const takeSnapshot = async ({ cluster }: ScenarioContext): Promise<string> => {
   const replica = cluster.replica(0);
-  const result = await replica.quorate(['backup', 'create', '--replica', replica.name, '--wait', '--json'], {
+  const result = await replica.quorate(['cluster', 'backup', 'create', '--replica', replica.name, '--wait', '--json'], {
     timeoutMs: 60_000,
   });
-  expectSuccess('quorate backup create', result);
+  expectSuccess('quorate cluster backup create', result);
   const name = /quorate-[\w-]+\.db/.exec(result.stdout)?.[0];
   if (name === undefined) throw new Error(`the output contains no snapshot name: ${result.stdout}`);
   return path.join(BACKUPS, name);
@@ -107,7 +107,7 @@ export const generations = defineClusterTopic({
       fault:
         'Two of three replicas are lost, and the cluster is recovered from the third replica. The two lost replicas then return with their old data.',
       expected: 'The two returning replicas do not form a quorum of their own. Both wait for approval to rejoin.',
-      manualAction: 'Run "quorate cluster rejoin approve NAME" on the recovered replica.',
+      manualAction: 'Run "quorate cluster member rejoin --approve NAME" on the recovered replica.',
       needsNewCluster: true,
       execute: async (context) => {
         const { cluster } = context;
@@ -129,7 +129,10 @@ export const generations = defineClusterTopic({
         expectSuccess('quorated recover apply', recovered);
         survivor.start();
         await survivor.waitReady(WAIT);
-        expectSuccess('quorate restore accept', await survivor.quorate(['restore', 'accept', '--yes']));
+        expectSuccess(
+          'quorate cluster restore accept',
+          await survivor.quorate(['cluster', 'restore', 'accept', '--yes']),
+        );
         for (const replica of lost) replica.start();
         for (const replica of lost)
           await waitFor(() => replica.output().includes('GENERATION_FENCED'), {
@@ -140,7 +143,7 @@ export const generations = defineClusterTopic({
         if (startedEtcd.length > 0)
           throw new Error(`${startedEtcd.map(({ name }) => name).join(' and ')} started etcd with the old data`);
         for (const replica of lost) {
-          const approve = () => survivor.quorate(['cluster', 'rejoin', 'approve', replica.name]);
+          const approve = () => survivor.quorate(['cluster', 'member', 'rejoin', '--approve', replica.name]);
           await waitFor(async () => (await approve()).code === 0, {
             ...WAIT,
             description: `${replica.name} to request a rejoin`,

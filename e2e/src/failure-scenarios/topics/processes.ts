@@ -143,8 +143,8 @@ export const processes = defineClusterTopic({
         // Run a job on each replica first, because a replica that has run a job keeps polling for more.
         for (const target of replicas)
           expectSuccess(
-            'quorate backup create',
-            await target.quorate(['backup', 'create', '--replica', target.name, '--wait']),
+            'quorate cluster backup create',
+            await target.quorate(['cluster', 'backup', 'create', '--replica', target.name, '--wait']),
           );
         const isIdle = async () =>
           !/queued|running/.test((await context.cluster.replica(0).quorate(['job', 'list'])).stdout);
@@ -230,7 +230,7 @@ export const processes = defineClusterTopic({
         try {
           const rotated = await context.cluster
             .replica(0)
-            .quorate(['ca', 'rotate', 'start', '--yes'], { timeoutMs: 180_000 });
+            .quorate(['cluster', 'rotate', '--ca', '--yes'], { timeoutMs: 180_000 });
           if (rotated.code !== 0) throw new Error(`the rotation failed: ${rotated.stderr}`);
           if (!target.output().includes('keeping the previous configuration'))
             throw new Error(`${target.name} did not report the invalid configuration`);

@@ -40,7 +40,7 @@ const scenarios: readonly Scenario<Hosts>[] = [
     manualAction: null,
     execute: async (hosts) => {
       const [first] = hosts;
-      const joinToken = await first.runOrThrow('quorate cluster join-token create --name before-the-cut --json');
+      const joinToken = await first.runOrThrow('quorate host add --name before-the-cut --json');
       await Promise.all(hosts.map((host) => host.powerCut()));
       await Promise.all(hosts.map((host) => host.boot()));
       await waitUntilHealthy(hosts);
@@ -118,7 +118,7 @@ const install = async ([first, second, third]: Hosts): Promise<void> => {
   for (const host of [first, second]) await host.runOrThrow(INSTALL);
   await first.runOrThrow('systemctl start quorated', { timeoutMs: WAIT_MS });
   const createJoinToken = async () =>
-    CreateJoinTokenOutputSchema.parse(JSON.parse(await first.runOrThrow('quorate cluster join-token create --json')));
+    CreateJoinTokenOutputSchema.parse(JSON.parse(await first.runOrThrow('quorate host add --json')));
   await second.runOrThrow(
     `quorated join --invite ${(await createJoinToken()).invitation} --name ${second.name} && systemctl start quorated`,
     { timeoutMs: WAIT_MS },

@@ -98,7 +98,7 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
   {
     form: 'networks/SecurityGroupDialog',
     prepare: async (replica) => {
-      const command = 'security-group create closed --selector app=db --inbound none --outbound none';
+      const command = 'network security-group create closed --selector app=db --inbound none --outbound none';
       expectSuccess(command, await replica.quorate(command.split(' ')));
     },
     path: '/networks?tab=security-groups',

@@ -32,7 +32,7 @@ export const deviceKind = defineKind({
   kind: 'Device',
   plural: 'devices',
   noun: 'device',
-  command: 'device',
+  command: 'host device',
   scope: 'cluster',
   restoreRejection: "gives projects access to a host's hardware, which must be checked; create the device again",
   example: {

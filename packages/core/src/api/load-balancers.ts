@@ -7,9 +7,10 @@ export const loadBalancerKind = defineKind({
   kind: 'LoadBalancer',
   plural: 'load-balancers',
   noun: 'load balancer',
-  command: 'load-balancer',
+  command: 'network load-balancer',
   scope: 'project',
-  restoreRejection: 'has an address and a port that may be in use now; use "quorate load-balancer create" instead',
+  restoreRejection:
+    'has an address and a port that may be in use now; use "quorate network load-balancer create" instead',
   example: { name: 'shop', spec: { port: 80, selector: 'app=web' } },
   spec: LoadBalancerSpecSchema,
   responseSpec: z.object(LoadBalancerSpecSchema.shape),

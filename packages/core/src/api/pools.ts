@@ -105,7 +105,7 @@ export const poolKind = defineKind({
   kind: 'StoragePool',
   plural: 'pools',
   noun: 'storage pool',
-  command: 'pool',
+  command: 'storage',
   scope: 'cluster',
   restoreRejection:
     'is a storage pool, which must be checked on its nodes; create the pool again to access its volumes',

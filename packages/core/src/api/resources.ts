@@ -99,7 +99,7 @@ type KindDeclaration<Kind, Plural, InScope> = {
   readonly plural: Plural;
   /** The name in messages, such as "security group". */
   readonly noun: string;
-  /** The CLI's words for the kind, such as "security-group". */
+  /** The CLI's words for the kind, such as "network security-group". */
   readonly command: string;
   /** Whether a resource belongs to a project. */
   readonly scope: InScope;

@@ -7,9 +7,9 @@ export const securityGroupKind = defineKind({
   kind: 'SecurityGroup',
   plural: 'security-groups',
   noun: 'security group',
-  command: 'security-group',
+  command: 'network security-group',
   scope: 'project',
-  restoreRejection: 'changes the firewall of running VMs; use "quorate security-group create" instead',
+  restoreRejection: 'changes the firewall of running VMs; use "quorate network security-group create" instead',
   example: {
     name: 'db',
     spec: { selector: 'app=db', inbound: [{ protocol: 'any', peer: { type: 'network' } }] },

@@ -52,9 +52,9 @@ export const vmBackupPolicyKind = defineKind({
   kind: 'BackupPolicy',
   plural: 'vm-backup-policies',
   noun: 'VM backup policy',
-  command: 'vm backup policy',
+  command: 'backup policy',
   scope: 'project',
-  restoreRejection: 'has a destination that must be checked; use "quorate vm backup policy create" instead',
+  restoreRejection: 'has a destination that must be checked; use "quorate backup policy create" instead',
   example: {
     name: 'nightly',
     spec: {

@@ -21,7 +21,7 @@ export const VM_BACKUP_KIND = 'vm.backup';
 /** The ID of a backup is the ID of the job that created it. */
 export const VmBackupIdSchema = z
   .string()
-  .regex(JOB_ID_PATTERN, 'must be the ID of a VM backup, as shown by "quorate vm backup list"');
+  .regex(JOB_ID_PATTERN, 'must be the ID of a VM backup, as shown by "quorate backup list"');
 
 /**
  * The result of a boot test. It does not show that the guest's applications work, but `consoleText` helps to assess
@@ -221,7 +221,7 @@ export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
 export const getDeletedBackupsHint = (deadlinesMs: readonly number[]): string => {
   const lastMs = deadlinesMs.reduce((latestMs, deadlineMs) => Math.max(latestMs, deadlineMs), 0);
   const end = lastMs === 0 ? '' : ` The last period ends at ${new Date(lastMs).toISOString()}.`;
-  return `Deleted backups are removed within a day after their recovery period ends.${end} To remove them earlier, list them with "quorate vm backup list --deleted", and run "quorated backup purge ID" as root on a replica.`;
+  return `Deleted backups are removed within a day after their recovery period ends.${end} To remove them earlier, list them with "quorate backup list --deleted", and run "quorated backup purge ID" as root on a replica.`;
 };
 
 /** The repository whose next prune frees the space of a backup that root has removed. */
@@ -258,7 +258,7 @@ export type VmBackupScanResult = z.output<typeof VmBackupScanResultSchema>;
 /** Explains an entry of `replacedProjects`, for the job's log and the CLI. */
 export const describeReplacedProject = (name: string): string =>
   `Skipped the VM backups of another project that was also named ${name}. ` +
-  `To give them to project ${name}, run "quorate vm backup scan --accept-project ${name}".`;
+  `To give them to project ${name}, run "quorate backup scan --accept-project ${name}".`;
 
 /** Explains the field `unsupported` of a scan's result, for the job's log and the CLI. */
 export const describeUnsupportedBackups = (count: number): string =>

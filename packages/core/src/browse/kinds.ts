@@ -96,7 +96,7 @@ const KINDS = {
   'revoked-certificates': { restored: 'merged' },
   'recovery-kit': { restored: 'old' },
   'acme/settings': {
-    rejection: 'would order certificates again if restored; use "quorate certificate acme set" instead',
+    rejection: 'would order certificates again if restored; use "quorate cluster certificate acme" instead',
     secrets: ['ciphertext'],
     restored: 'ask',
   },
@@ -107,7 +107,7 @@ const KINDS = {
     restored: 'newer',
   },
   'acme/uploaded': {
-    rejection: 'must be validated again; use "quorate certificate upload" instead',
+    rejection: 'must be validated again; use "quorate cluster certificate upload" instead',
     secrets: ['ciphertext'],
     restored: 'ask',
   },
@@ -195,7 +195,8 @@ const KINDS = {
   'budget-charges': { category: 'internal', restored: 'old' },
 
   'backups/policy': {
-    rejection: 'is the backup policy, and restoring it could delete backups; use "quorate backup policy set" instead',
+    rejection:
+      'is the backup policy, and restoring it could delete backups; use "quorate cluster backup policy set" instead',
     restored: 'ask',
   },
   'backups/snapshots': { rejection: FILES_ON_DISK_REASON, category: 'status', restored: 'old' },
@@ -230,12 +231,12 @@ const KINDS = {
   'compute/nodes': { ...RESOURCE_RECORDS['compute/nodes'], category: 'status' },
   'compute/vnis': { category: 'internal', restored: 'newer' },
   'compute/vm-backups': {
-    rejection: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
+    rejection: 'describes the current contents of a storage pool or bucket; use "quorate backup scan" instead',
     secrets: ['disks'],
     restored: 'old',
   },
   'compute/backup-repositories': {
-    rejection: 'describes the current contents of a storage pool or bucket; use "quorate vm backup scan" instead',
+    rejection: 'describes the current contents of a storage pool or bucket; use "quorate backup scan" instead',
     secrets: ['password', 'nextPassword', 'keySalt', 'retainedBucket.ciphertext'],
     restored: 'old',
   },
@@ -269,7 +270,7 @@ const KINDS = {
     restored: 'old',
   },
   'hosts/storage': {
-    rejection: 'refers to a running Ceph cluster; run "quorate storage attach" instead',
+    rejection: 'refers to a running Ceph cluster; run "quorate storage enable --attach" instead',
     restored: 'newer',
   },
 

@@ -124,7 +124,7 @@ const describeConsequences = (member: QuorumMember, { before, after, verdict }: 
   lines.push(
     member.role === 'learner'
       ? "The replica's certificates are revoked immediately."
-      : 'The replica\'s certificates are revoked immediately. Like every voter, it stores the CA key and the cluster key. If untrusted people could read its disk, run "quorate ca rotate start" and "quorate cluster-key rotate" afterward.',
+      : 'The replica\'s certificates are revoked immediately. Like every voter, it stores the CA key and the cluster key. If untrusted people could read its disk, run "quorate cluster rotate --ca" and "quorate cluster rotate --key" afterward.',
   );
   lines.push(REVOKE_EXPORT_NOTICE);
   lines.push(`To return to the cluster, ${displayName(member)} must join again. The data on its disk is not deleted.`);

@@ -19,7 +19,7 @@ export const certificateErrors = {
     trpc: 'CONFLICT',
     exit: 69,
     remedy:
-      'Quorate retries automatically. After you fix the cause, run "quorate certificate acme renew" to retry now.',
+      'Quorate retries automatically. After you fix the cause, run "quorate cluster certificate acme --renew" to retry now.',
   },
   CERTIFICATE_PASSWORD_WRONG: {
     http: 400,

@@ -69,14 +69,14 @@ export const clusterErrors = {
     http: 404,
     trpc: 'NOT_FOUND',
     exit: 66,
-    remedy: 'The job was evicted from the history or deleted. Check the retention with "quorate queue show".',
+    remedy: 'The job was evicted from the history or deleted. Check the retention with "quorate job queue show".',
   },
   NO_SPACE: {
     http: 507,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
     remedy:
-      'The etcd database is full. Run "quorate cluster defrag" to see what uses the space and to reclaim unused space.',
+      'The etcd database is full. Run "quorate cluster database --defrag" to see what uses the space and to reclaim unused space.',
   },
   ETCD_CORRUPT: {
     http: 503,
@@ -138,7 +138,7 @@ export const clusterErrors = {
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
     remedy:
-      'Increase the quota of the bucket, or keep fewer backups with "quorate backup policy set --retention N". The upload is retried automatically.',
+      'Increase the quota of the bucket, or keep fewer backups with "quorate cluster backup policy set --retention N". The upload is retried automatically.',
   },
   OBJECT_STORE_REFUSED: {
     http: 409,
@@ -158,7 +158,7 @@ export const clusterErrors = {
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
     remedy:
-      'Free up space on the disk, or use a different disk. To keep fewer backups, run "quorate backup policy set --retention N".',
+      'Free up space on the disk, or use a different disk. To keep fewer backups, run "quorate cluster backup policy set --retention N".',
   },
   LEARNER_READ_ONLY: {
     http: 503,
@@ -244,7 +244,7 @@ export const clusterErrors = {
     trpc: 'FORBIDDEN',
     exit: 77,
     remedy:
-      'A removed replica requests to rejoin automatically. Check "quorate cluster rejoin list", or run "quorated join … --force" on its host.',
+      'A removed replica requests to rejoin automatically. Check "quorate cluster member rejoin", or run "quorated join … --force" on its host.',
   },
   MEMBER_REMOVE_UNSAFE: {
     http: 409,
@@ -277,7 +277,7 @@ export const clusterErrors = {
     trpc: 'CONFLICT',
     exit: 75,
     remedy:
-      'Start the voters that are down, drain a node that runs VMs, or wait for running operations to finish. Then check again with "quorate cluster reboot-safe NAME --wait 5m".',
+      'Start the voters that are down, drain a node that runs VMs, or wait for running operations to finish. Then check again with "quorate cluster check --reboot NAME --wait 5m".',
   },
   MEMBERSHIP_NOT_STABLE: {
     http: 503,
@@ -300,7 +300,7 @@ export const clusterErrors = {
     trpc: 'CONFLICT',
     exit: 75,
     remedy:
-      'The cluster is on hold after a restore or a recovery. Run "quorate restore status" to see what it is waiting for.',
+      'The cluster is on hold after a restore or a recovery. Run "quorate cluster restore status" to see what it is waiting for.',
   },
   CLONE_SUSPENDED: {
     http: 409,
@@ -340,7 +340,7 @@ export const clusterErrors = {
     trpc: 'CONFLICT',
     exit: 75,
     remedy:
-      'Save a recovery kit with "quorate recovery-kit create --to FILE", and run the command again. A script that creates the kit later can add --skip-recovery-kit.',
+      'Save a recovery kit with "quorate cluster recovery-kit create --to FILE", and run the command again. A script that creates the kit later can add --skip-recovery-kit.',
   },
   RECOVERY_KIT_REFUSED: {
     http: 403,
@@ -353,7 +353,8 @@ export const clusterErrors = {
     http: 412,
     trpc: 'PRECONDITION_FAILED',
     exit: 75,
-    remedy: 'Nothing has changed. Run "quorate restore plan NAME" to see each failed check and how to fix it.',
+    remedy:
+      'Nothing has changed. Run "quorate cluster restore apply --dry-run NAME" to see each failed check and how to fix it.',
   },
   IDEMPOTENCY_BUDGET_FULL: {
     http: 429,

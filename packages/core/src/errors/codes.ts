@@ -377,7 +377,7 @@ export const errorTable = {
     trpc: 'TIMEOUT',
     exit: 13,
     remedy:
-      'The change may have been applied. When the cluster responds again, check "quorate audit list" before you run the command again.',
+      'The change may have been applied. When the cluster responds again, check "quorate cluster audit list" before you run the command again.',
   },
   CANCELLED: { http: 499, trpc: 'TIMEOUT', exit: 130, remedy: 'The operation was canceled. Run it again if needed.' },
   UNSUPPORTED: {

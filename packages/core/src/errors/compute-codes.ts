@@ -23,7 +23,7 @@ export const computeErrors = {
   DATA_LOSS_NOT_ALLOWED: {
     ...conflict,
     remedy:
-      'Review the change with "quorate diff". To accept the loss, pass --allow-data-loss (allowDataLoss in the API).',
+      'Review the change with "quorate apply --diff". To accept the loss, pass --allow-data-loss (allowDataLoss in the API).',
   },
   DOWNTIME_NOT_ALLOWED: {
     ...conflict,
@@ -33,7 +33,7 @@ export const computeErrors = {
   DRAIN_INCOMPLETE: {
     ...conflict,
     remedy:
-      'Do not reboot the host yet. Review the remaining VMs with "quorate node drain NAME --dry-run", and drain the node again.',
+      'Do not reboot the host yet. Review the remaining VMs with "quorate host maintenance --vms-only NAME --dry-run", and drain the node again.',
   },
   QEMU_MISSING: { ...conflict, remedy: 'Run "sudo quorated node enable" on that host. The command installs QEMU.' },
   QEMU_FAILED: {
@@ -58,7 +58,7 @@ export const computeErrors = {
   BACKUP_LOCATION_UNTRUSTED: {
     ...conflict,
     remedy:
-      'Use the object store or a trusted node, restrict the storage pool to trusted nodes, or run "quorate node trust NAME".',
+      'Use the object store or a trusted node, restrict the storage pool to trusted nodes, or run "quorate host set --trust NAME".',
   },
   VM_PROTECTED: {
     ...conflict,
@@ -81,14 +81,15 @@ export const computeErrors = {
   },
   VM_SHUTDOWN_TIMEOUT: {
     ...conflict,
-    remedy: 'Shut down the VM from inside the guest, use a longer timeout, or power it off with "quorate vm poweroff".',
+    remedy:
+      'Shut down the VM from inside the guest, use a longer timeout, or power it off with "quorate vm stop --force".',
   },
   POOL_FULL: {
     http: 507,
     trpc: 'PRECONDITION_FAILED',
     exit: 73,
     remedy:
-      'Free up space in the storage pool, choose another pool ("quorate pool list"), or migrate a VM with "quorate vm migrate NAME --pool OTHER".',
+      'Free up space in the storage pool, choose another pool ("quorate storage list"), or migrate a VM with "quorate vm migrate NAME --pool OTHER".',
   },
   POOL_UNUSABLE: {
     ...conflict,
@@ -122,7 +123,8 @@ export const computeErrors = {
   },
   SITE_RESTORE_INCOMPLETE: {
     ...conflict,
-    remedy: 'Fix the reported causes, and run "quorate site restore" again. The command restores only what is missing.',
+    remedy:
+      'Fix the reported causes, and run "quorate cluster site restore" again. The command restores only what is missing.',
   },
   INSTANT_RESTORE_FAILED: {
     ...conflict,
@@ -146,7 +148,7 @@ export const computeErrors = {
   REPOSITORY_CORRUPT: {
     ...conflict,
     exit: 65,
-    remedy: 'Run "quorate vm backup list" to see which backups are corrupt. Check the storage, and back up again.',
+    remedy: 'Run "quorate backup list" to see which backups are corrupt. Check the storage, and back up again.',
   },
   IMAGE_INVALID: {
     http: 422,
@@ -172,7 +174,7 @@ export const computeErrors = {
   },
   IMPORT_NOT_CONFIRMED: {
     ...conflict,
-    remedy: 'Shut down the source of the imported VM, and then run "quorate vm confirm-import".',
+    remedy: 'Shut down the source of the imported VM, and then run "quorate vm import --confirm".',
   },
   IMPORT_BOOT_TEST_FAILED: {
     ...conflict,
@@ -180,17 +182,17 @@ export const computeErrors = {
   },
   VOLUME_ENCRYPTED: {
     ...conflict,
-    remedy: 'Restore the backup as a new VM with "quorate vm backup restore", and unlock the volume in that VM.',
+    remedy: 'Restore the backup as a new VM with "quorate restore", and unlock the volume in that VM.',
   },
   FILE_SYSTEM_UNREADABLE: {
     ...conflict,
-    remedy: 'Try another backup, or restore this backup as a new VM with "quorate vm backup restore".',
+    remedy: 'Try another backup, or restore this backup as a new VM with "quorate restore".',
   },
   FILE_RESTORE_ENDED: { ...conflict, remedy: 'Retry. The backup is opened again automatically.' },
   BACKUP_VERIFICATION_FAILED: {
     ...conflict,
     remedy:
-      'Run "quorate vm backup show" to see the verification result. If the VM itself is the cause, fix it and create a new backup.',
+      'Run "quorate backup show" to see the verification result. If the VM itself is the cause, fix it and create a new backup.',
   },
   IN_USE: {
     ...conflict,

@@ -7,10 +7,10 @@ export const deviceErrors = {
   DEVICE_MISSING: {
     ...conflict,
     remedy:
-      'Run "quorate host device list HOST". Connect the hardware, or change the mapping with "quorate device set" if its address has changed. To accept other hardware at the same address, remove the mapping and add it again.',
+      'Run "quorate host show --devices HOST". Connect the hardware, or change the mapping with "quorate host device set" if its address has changed. To accept other hardware at the same address, remove the mapping and add it again.',
   },
   DEVICE_UNUSABLE: {
     ...conflict,
-    remedy: 'Run "quorate host device list HOST". Stop using the device on the host, or choose another device.',
+    remedy: 'Run "quorate host show --devices HOST". Stop using the device on the host, or choose another device.',
   },
 } as const satisfies Record<string, ErrorDefinition>;

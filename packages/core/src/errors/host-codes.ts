@@ -83,7 +83,7 @@ export const hostErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 69,
-    remedy: 'Fix the cause that the message names, and run "quorate host replacement finish NAME" again.',
+    remedy: 'Fix the cause that the message names, and run "quorate host replace --finish NAME" again.',
   },
   OPERATION_IN_PROGRESS: {
     http: 409,

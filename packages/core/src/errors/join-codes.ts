@@ -6,13 +6,13 @@ export const joinErrors = {
     http: 401,
     trpc: 'UNAUTHORIZED',
     exit: 77,
-    remedy: 'Create a new join token with "quorate cluster join-token create".',
+    remedy: 'Create a new join token with "quorate host add".',
   },
   JOIN_TOKEN_EXHAUSTED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 77,
-    remedy: 'The join token has reached its usage limit. Create a new token with "quorate cluster join-token create".',
+    remedy: 'The join token has reached its usage limit. Create a new token with "quorate host add".',
   },
   JOIN_FINGERPRINT_MISMATCH: {
     http: 403,
@@ -63,7 +63,7 @@ export const joinErrors = {
     trpc: 'CONFLICT',
     exit: 75,
     remedy:
-      'A cluster certificate has expired or is not valid yet. If it is the CA certificate, run "quorate ca rotate start" on a replica, then join again.',
+      'A cluster certificate has expired or is not valid yet. If it is the CA certificate, run "quorate cluster rotate --ca" on a replica, then join again.',
   },
   JOIN_CLOCK_SKEW: {
     http: 409,

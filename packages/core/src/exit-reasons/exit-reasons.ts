@@ -56,7 +56,7 @@ export const exitReasons = {
   },
   'version-changed': {
     ends: 'process',
-    when: '"quorate host upgrade" reaches this replica, and a different Quorate version is installed on its host',
+    when: '"quorate cluster upgrade" reaches this replica, and a different Quorate version is installed on its host',
     decidedBy: 'The rolling upgrade, one replica at a time, while the other voters have quorum',
     duration: 'A few seconds',
     recovery:
@@ -143,14 +143,14 @@ export const exitReasons = {
   },
   'ca-rotated': {
     ends: 'run',
-    when: 'A step of "quorate ca rotate" requires the replica to load new certificates',
+    when: 'A step of "quorate cluster rotate --ca" requires the replica to load new certificates',
     decidedBy: 'The CA rotation, one replica at a time, while the other voters have quorum',
     duration: 'A few seconds',
     recovery: 'Automatic',
   },
   upgraded: {
     ends: 'run',
-    when: '"quorate host upgrade" reaches this replica, and only its etcd has changed',
+    when: '"quorate cluster upgrade" reaches this replica, and only its etcd has changed',
     decidedBy: 'The rolling upgrade, one replica at a time, while the other voters have quorum',
     duration: 'A few seconds',
     recovery: 'Automatic: the replica restarts with the new etcd version',

@@ -113,7 +113,9 @@ export const formatHostedVms = (vms: readonly HostedVm[]): string => {
 export const describeHostedVms = (host: string, vms: readonly HostedVm[]): string[] => {
   if (vms.length === 0) return [];
   const haNote = vms.some(({ ha }) => ha) ? ' An HA VM also crashes, and then boots on another node.' : '';
-  return [`A reboot of ${host} would stop ${formatHostedVms(vms)}.${haNote} Run "quorate node drain ${host}" first.`];
+  return [
+    `A reboot of ${host} would stop ${formatHostedVms(vms)}.${haNote} Run "quorate host maintenance --vms-only ${host}" first.`,
+  ];
 };
 
 /**

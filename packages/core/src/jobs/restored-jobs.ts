@@ -22,7 +22,7 @@ const OBSOLETE_BACKUP_END = {
     code: 'CANCELLED',
     message:
       'if the cluster was restored from the backup of this job, the job has succeeded; this record is obsolete, because a backup is written while its job is still running',
-    hint: 'Run "quorate backup list" to see the backup.',
+    hint: 'Run "quorate cluster backup list" to see the backup.',
   },
 } as const;
 

@@ -103,7 +103,7 @@ const decodeBody = (body: string): Invitation => {
   return invitation;
 };
 
-const HINT = 'Copy the invitation again, or create a new one with "quorate cluster join-token create".';
+const HINT = 'Copy the invitation again, or create a new one with "quorate host add".';
 const invalidInvitation = (message: string): AppError => new AppError('INVALID_INPUT', { message, hint: HINT });
 
 /** Lists the path and message of each issue. Values are omitted, because one of them is the token. */

@@ -210,7 +210,7 @@ export const checkDestination = (
   );
   if (protections.length > 0 && !matching.some((rule) => rule.isAllowed && rule.firstPort > 0))
     return deny(
-      `This port of the control plane, the object store, Ceph or NFS is protected.${describeReporters(protections, address)} See "quorate network set-rules".`,
+      `This port of the control plane, the object store, Ceph or NFS is protected.${describeReporters(protections, address)} See "quorate network set".`,
     );
   if (matching[0] === undefined)
     return { isAllowed: true, message: `No rule of network ${network} denies this destination.`, rule: null };

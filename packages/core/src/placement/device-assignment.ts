@@ -42,7 +42,7 @@ const findGrantProblem = ({ project, devices = [] }: RequestingVm, definitions: 
   if (denied !== undefined)
     return {
       message: `device ${denied.name} does not exist or is not granted to project ${project}`,
-      hint: `Run "quorate device list". An administrator can run "quorate device grant DEVICE ${project}".`,
+      hint: `Run "quorate host device list". An administrator can run "quorate host device set DEVICE --grant ${project}".`,
     };
   return null;
 };

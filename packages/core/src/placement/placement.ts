@@ -91,7 +91,7 @@ const HOST_RESERVED_BYTES = 512 * MIB;
 const MIN_FREE_BYTES = 32 * MIB;
 const MAX_NODES_IN_ERROR = 8;
 const NO_NODES_HINT =
-  'Run "sudo quorated node enable" on a replica, or add a host with "quorate node token create". A node that has just started needs a few seconds to register.';
+  'Run "sudo quorated node enable" on a replica, or add a host with "quorate host add --vms-only". A node that has just started needs a few seconds to register.';
 
 const findFirewallProblem = (vm: PlacementVm, node: PlacementNode, { securityGroups = [] }: PlacementCluster) =>
   !hasCapability(node, 'firewall') && requiresFirewall(securityGroups, vm)

@@ -143,7 +143,7 @@ const checkMembership = ({ name, preflight: { membership } }: RespondingHost, vi
     ? []
     : [
         failed(
-          `${name} already belongs to the Ceph cluster ${membership.fsid}. If you have restored a cluster backup, run "quorate storage attach".`,
+          `${name} already belongs to the Ceph cluster ${membership.fsid}. If you have restored a cluster backup, run "quorate storage enable --attach".`,
         ),
       ];
 

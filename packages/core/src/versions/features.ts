@@ -42,6 +42,6 @@ export const requireFeature = (
   if (old.length === 0) return;
   throw new AppError('CONFLICT', {
     message: `${gate.name} requires Quorate ${gate.since} on every replica, but ${old.join(', ')}`,
-    hint: 'Upgrade the cluster first, with "quorate host upgrade".',
+    hint: 'Upgrade the cluster first, with "quorate cluster upgrade".',
   });
 };

@@ -52,7 +52,7 @@ export const requireRestoreComplete = ({ name, restore }: Pick<VmSpec, 'name' | 
   if (restore === undefined) return;
   throw new AppError('VM_BUSY', {
     message: `VM ${name} is still being restored, and this operation requires complete disks`,
-    hint: `Wait for the copy with "quorate vm backup wait ${name}", and retry.`,
+    hint: `Wait for the copy with "quorate vm wait --restore ${name}", and retry.`,
     data: { isFinal: false },
   });
 };

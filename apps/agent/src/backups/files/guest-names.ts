@@ -35,6 +35,6 @@ export const parseGuestPath = (path: string): string[] => {
   if (names.every(isFileName)) return names;
   throw new AppError('INVALID_INPUT', {
     message: 'the path must consist of file names, without "." and ".."',
-    hint: 'Use the names that "quorate vm backup files list" shows.',
+    hint: 'Use the names that "quorate backup files list" shows.',
   });
 };

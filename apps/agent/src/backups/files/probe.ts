@@ -33,7 +33,7 @@ export const toReadError = (error: unknown, subject: string): AppError => {
   if (['ENOENT', 'ENOTDIR'].includes(error.errno))
     return new AppError('NOT_FOUND', {
       message: `${subject} does not exist in this backup`,
-      hint: 'Run "quorate vm backup files list" to see the files.',
+      hint: 'Run "quorate backup files list" to see the files.',
     });
   const reason = toPrintable(error.message.slice(0, 200).replaceAll(/[\t\n ]+/g, ' '));
   return new AppError('FILE_SYSTEM_UNREADABLE', { message: `cannot read ${subject}: ${reason}` });

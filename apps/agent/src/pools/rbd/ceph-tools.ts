@@ -19,7 +19,7 @@ const HINTS = {
   install: 'Install the Ceph client on the node, for example with "apt install ceph-common qemu-block-extra".',
   network:
     'Check that the node can reach the monitors and the OSDs. Run "quorate storage status" for replicated storage, or "ceph status" for your own Ceph cluster.',
-  key: 'Check the user and its key with "ceph auth get". To change them, use "quorate pool set".',
+  key: 'Check the user and its key with "ceph auth get". To change them, use "quorate storage set".',
   upgrade: "Upgrade the node's Ceph packages, including librbd1 and librados2, to the release of the Ceph cluster.",
   pool: 'Create it with "ceph osd pool create" and "rbd pool init", or with "rbd namespace create".',
   permissions: `Give the user the capabilities mon 'profile rbd' and osd 'profile rbd pool=POOL' with "ceph auth caps".`,

@@ -47,7 +47,7 @@ log_file =
 const noKeyError = (pool: PoolLocation, reason: string | undefined): AppError =>
   new AppError('POOL_UNUSABLE', {
     message: `this node does not have the Ceph key of storage pool ${pool.name}: ${reason}`,
-    hint: `Check that the node is listed in "quorate pool show ${pool.name}" and can reach a replica.`,
+    hint: `Check that the node is listed in "quorate storage show ${pool.name}" and can reach a replica.`,
   });
 
 /** Creates the store of the configuration files. Its methods throw `POOL_UNUSABLE` if this node has no key. */

@@ -55,7 +55,7 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
     if (!deps.upgrades.isUpgrade(request))
       throw new AppError('INVALID_INPUT', {
         message: 'this endpoint requires a WebSocket connection',
-        hint: 'Use "quorate vm console", "quorate port-forward" or the dashboard.',
+        hint: 'Use "quorate vm console", "quorate vm port-forward" or the dashboard.',
       });
     app.markAuthenticated(request);
     const { socket } = request.raw;

@@ -100,7 +100,10 @@ const createAlias = (operation: RestOperation, path: `/v1/${string}`): RestOpera
 export const listResourceKinds = (): readonly (ResourceKind & { readonly typeName: string })[] =>
   Object.values<ResourceKind>(RESOURCE_KINDS).map((kind) => ({
     ...kind,
-    typeName: kind.command.replaceAll(/(?:^|[ -])(.)/g, (_, letter: string) => letter.toUpperCase()),
+    typeName: kind.plural
+      .replace(/ies$/, 'y')
+      .replace(/s$/, '')
+      .replaceAll(/(?:^|-)(.)/g, (_, letter: string) => letter.toUpperCase()),
   }));
 
 /** Describes who may call an operation, for the generated documentation. */

@@ -119,7 +119,7 @@ const getProgress = (item: PlanItem, submittedSteps: readonly string[], job: Job
     return fail(
       'CONFLICT',
       'the resource still differs from the manifest after the change',
-      'Another user may have changed the resource. Review the differences with "quorate diff", and apply again.',
+      'Another user may have changed the resource. Review the differences with "quorate apply --diff", and apply again.',
     );
   return steps.length > 0 ? { state: 'waiting', isReady: true } : { state: 'done' };
 };

@@ -31,7 +31,7 @@ export const findDeviceProblems = async (
     if (!reservations.some((reservation) => reservation.name === name && losesAccess(reservation))) continue;
     const error = new AppError('IN_USE', {
       message: `a VM uses a mapping or a grant of device ${name} that the document omits`,
-      hint: `Remove the device from the VM first, in a separate apply. "quorate device show ${name}" lists its VMs.`,
+      hint: `Remove the device from the VM first, in a separate apply. "quorate host device show ${name}" lists its VMs.`,
     });
     problems.push(toProblem(error, document, ['spec']));
   }

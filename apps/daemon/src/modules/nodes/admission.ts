@@ -206,13 +206,13 @@ const hasUsedToken = (
 const nodeRemovedError = (name: string): AppError =>
   new AppError('CERTIFICATE_REVOKED', {
     message: `node ${name} was removed from the cluster`,
-    hint: 'To add the node again, run "quorate node token create", then run the printed command on the node.',
+    hint: 'To add the node again, run "quorate host add --vms-only", then run the printed command on the node.',
   });
 
 const nameTakenError = (name: string): AppError =>
   new AppError('CONFLICT', {
     message: `another host in this cluster is already named ${name}`,
-    hint: `Choose a different name. If the other host is permanently gone, run "quorate host replace ${name}" or "quorate node delete ${name}".`,
+    hint: `Choose a different name. If the other host is permanently gone, run "quorate host replace ${name}" or "quorate host remove ${name}".`,
   });
 
 const gateClosedError = ({ gate }: Pick<AdmissionContext, 'gate'>): AppError =>

@@ -77,6 +77,6 @@ const requireNoGrants = async (resources: Resources, project: string, signal: Ab
   if (granted.length === 0) return allocationGuard.compares;
   throw new AppError('IN_USE', {
     message: `project ${project} still has grants for devices (${formatNames(granted)})`,
-    hint: `Revoke each grant first, for example with "quorate device revoke ${granted[0]} ${project}".`,
+    hint: `Revoke each grant first, for example with "quorate host device set ${granted[0]} --revoke ${project}".`,
   });
 };

@@ -59,7 +59,7 @@ const openBucket = async (deps: SiteDeps, signal: AbortSignal) => {
   if (settings === null)
     throw new AppError('CONFLICT', {
       message: 'site recovery requires an object store, but none is configured',
-      hint: 'Configure an object store with "quorate backup policy set --s3-endpoint URL --s3-bucket NAME".',
+      hint: 'Configure an object store with "quorate cluster backup policy set --s3-endpoint URL --s3-bucket NAME".',
     });
   const clusterKey = deps.clusterKey();
   if (clusterKey === null)

@@ -103,7 +103,7 @@ const describeSkippedBackup = ({ name, state }: SiteVm, { name: id, project }: B
   const remedy =
     state === 'available'
       ? 'Back up the VM again.'
-      : `To restore it as a copy in that project, run "quorate vm backup restore ${id} --name NAME --project ${project}".`;
+      : `To restore it as a copy in that project, run "quorate restore ${id} --name NAME --project ${project}".`;
   return `VM ${name} was moved between projects. A site restore does not use its backup ${id}, which belongs to project ${project}. ${remedy}`;
 };
 

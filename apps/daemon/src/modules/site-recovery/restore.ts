@@ -39,7 +39,7 @@ export const requireLostNodes = (
       responding.length > 0
         ? `these nodes were declared lost, but they respond: ${formatNames(responding)}`
         : `these nodes do not respond, but they were not declared lost: ${formatNames(undeclared)}`,
-    hint: 'Check the nodes with "quorate node list", and run "quorate site restore" again.',
+    hint: 'Check the nodes with "quorate node list", and run "quorate cluster site restore" again.',
     // A node needs a moment to reconnect to a replica that has restarted.
     data: { isFinal: responding.length > 0 },
   });
@@ -112,7 +112,7 @@ const waitForHeartbeatsToExpire = async ({ clock, config, nodes }: SiteDeps, { o
     if (clock.monotonic() > deadlineMs)
       throw new AppError('CONFLICT', {
         message: `node ${alive.name} was declared lost, but it still sends heartbeats`,
-        hint: 'Power off the node or repair its network, and run "quorate site restore" again.',
+        hint: 'Power off the node or repair its network, and run "quorate cluster site restore" again.',
       });
     run.progress({ percent: null, message: `waiting for the heartbeat of node ${alive.name} to expire` });
     await clock.sleep(500, run.signal);
@@ -197,7 +197,7 @@ const createReport = (run: JobRun) => {
       const counts = `${pluralize(files, 'file')}, ${pluralize(images, 'image')} and ${pluralize(vms, 'VM')}`;
       throw new AppError('SITE_RESTORE_INCOMPLETE', {
         message: `restored ${counts}, but failed to restore ${formatNames(failures)}`,
-        hint: `Read all errors and warnings with "quorate job logs ${run.id}". Fix the causes, and run "quorate site restore" again.`,
+        hint: `Read all errors and warnings with "quorate job logs ${run.id}". Fix the causes, and run "quorate cluster site restore" again.`,
       });
     },
   };

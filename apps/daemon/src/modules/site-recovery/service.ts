@@ -77,10 +77,10 @@ const validateRestore = async (deps: SiteDeps, input: RestoreSiteInput, signal: 
   if (deps.generation === 1)
     throw new AppError('CONFLICT', {
       message: 'a site restore requires a cluster that was restored from a cluster backup',
-      hint: 'If all replicas are lost, run "quorated restore --from-bucket" on a new host first. To restore one VM, run "quorate vm backup restore".',
+      hint: 'If all replicas are lost, run "quorated restore --from-bucket" on a new host first. To restore one VM, run "quorate restore".',
     });
   if ((await deps.restoreHold.read(signal))?.state === 'pending')
-    throw onHoldError('the site cannot be restored until an administrator runs "quorate restore accept"');
+    throw onHoldError('the site cannot be restored until an administrator runs "quorate cluster restore accept"');
   if (input.confirm !== SITE_RESTORE_CONFIRMATION)
     throw new AppError('CONFIRMATION_REQUIRED', {
       message: 'a site restore replaces the VMs of the lost nodes with their backups, and requires confirmation',

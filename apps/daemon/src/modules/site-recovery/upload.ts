@@ -57,7 +57,7 @@ const uploadMissing = (deps: SiteDeps, uploadedIds: Set<string>, run: JobRun): P
     if (failures.length === 0) return missing.length;
     throw new AppError('JOB_FAILED', {
       message: `failed to upload ${formatNames(failures)}`,
-      hint: 'Fix the cause, and run "quorate site upload".',
+      hint: 'Fix the cause, and run "quorate cluster site upload".',
     });
   });
 

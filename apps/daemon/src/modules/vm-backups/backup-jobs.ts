@@ -317,7 +317,7 @@ export const planCopy = async (deps: BackupsDeps, { id, ...destination }: CopyVm
     message: `${describeLocation(place)} already contains this backup, with the ID ${existing.id}`,
     hint:
       existing.phase === 'deleted'
-        ? `That backup was deleted. Run "quorate vm backup undelete ${existing.id}" to list it again.`
+        ? `That backup was deleted. Run "quorate backup delete --undo ${existing.id}" to list it again.`
         : 'Choose another destination with --to, --node or --pool.',
   });
 };

@@ -47,7 +47,7 @@ export const findBackupUse = async (deps: UserDeps, record: VmBackupRecord, sign
   if (node !== undefined)
     return new AppError('IN_USE', {
       message: `node ${node} reports that an unmanaged VM is still being restored from this VM backup`,
-      hint: 'An administrator must adopt or discard that VM. Run "quorate vm unmanaged list" to find it.',
+      hint: 'An administrator must adopt or discard that VM. Run "quorate vm list --unmanaged" to find it.',
     });
   if (vm === undefined) return null;
   const name = vm.value.spec.project === record.vm.project ? `VM ${vm.name}` : 'a VM of another project';

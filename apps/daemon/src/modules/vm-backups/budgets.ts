@@ -52,7 +52,7 @@ export const requireBackupBudgets = async (
     if (required > limit)
       throw toError(
         required,
-        'Lower the retention, or delete old backups with "quorate vm backup delete". A deleted manual backup or copy counts until its recovery period ends.',
+        'Lower the retention, or delete old backups with "quorate backup delete". A deleted manual backup or copy counts until its recovery period ends.',
       );
     if (!isScheduled) await requireRecordBytes(deps.resources, { project, growthBytes }, signal);
   } catch (error) {

@@ -21,7 +21,7 @@ const IN_USE_EXTENSION_MS = 3_600_000;
 const notDeletedError = (id: string): AppError =>
   new AppError('NOT_FOUND', {
     message: `there is no deleted VM backup ${id}, or its data has been removed`,
-    hint: 'Run "quorate vm backup list --deleted" to list the backups that can be undeleted.',
+    hint: 'Run "quorate backup list --deleted" to list the backups that can be undeleted.',
     data: { id },
   });
 

@@ -65,7 +65,7 @@ const listNodes = async (deps: BackupsDeps, record: StoredVmBackup, { directNode
   if (ready.length === 0)
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: 'file restore requires a ready node with QEMU that is trusted or has the VM',
-      hint: 'Trust a node with "quorate node trust NAME", or restore the backup as a new VM.',
+      hint: 'Trust a node with "quorate host set --trust NAME", or restore the backup as a new VM.',
     });
   if (capable.length === 0)
     throw new AppError('LIBGUESTFS_MISSING', {

@@ -88,7 +88,7 @@ it('uses a named node only if it is trusted, even if it already has a repository
   const destination = { node: 'n2' };
   await expect(choose({ destination })).rejects.toMatchObject({
     ...rejection('n2'),
-    hint: expect.stringContaining('quorate node trust n2'),
+    hint: expect.stringContaining('quorate host set --trust n2'),
   });
   expect(await choose({ destination, n2: { isTrusted: true } })).toBe('local on n2');
 });
@@ -97,7 +97,7 @@ it('uses a named shared pool only if all of its nodes are trusted', async () => 
   for (const destination of [{ pool: 'nas' }, { pool: 'nas', node: 'r0' }])
     await expect(choose({ destination, n2: { isTrusted: true } })).rejects.toMatchObject({
       ...rejection('n1'),
-      hint: expect.stringContaining('quorate pool set nas'),
+      hint: expect.stringContaining('quorate storage set nas'),
     });
   expect(await choose({ destination: { pool: 'vault' } })).toBe('vault on r0');
 });

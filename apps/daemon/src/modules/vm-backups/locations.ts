@@ -38,7 +38,7 @@ export const getBucket = async (deps: BackupsDeps, place: string, signal: AbortS
   if (bucket !== null) return bucket;
   throw new AppError('CONFLICT', {
     message: `the backup location ${place} is not the object store configured on this replica`,
-    hint: 'Check the object store settings with "quorate backup policy show".',
+    hint: 'Check the object store settings with "quorate cluster backup policy show".',
   });
 };
 
@@ -77,7 +77,7 @@ export const locationExists = async (deps: BackupsDeps, place: BackupLocation, s
 export const noAccessError = (location: BackupLocation): AppError =>
   new AppError('NODE_UNSCHEDULABLE', {
     message: `no node of this cluster has access to ${describeLocation(location)}`,
-    hint: 'Run "quorate node list" and "quorate pool list" to see the nodes and their storage pools.',
+    hint: 'Run "quorate node list" and "quorate storage list" to see the nodes and their storage pools.',
   });
 
 /**
@@ -103,10 +103,10 @@ type LocationRequest = {
 };
 
 const untrustedError = ({ place, isShared }: KnownPool, untrusted: readonly string[]): AppError => {
-  const restrict = `restrict the pool to trusted nodes with "quorate pool set ${place.name} --node NAME", or `;
+  const restrict = `restrict the pool to trusted nodes with "quorate storage set ${place.name} --node NAME", or `;
   return new AppError('BACKUP_LOCATION_UNTRUSTED', {
     message: `storage pool ${place.name} cannot store the backup, because root could delete it on these nodes, which are not trusted: ${formatNames(untrusted)}`,
-    hint: `If a node may read and delete all backups, an administrator can run "quorate node trust ${untrusted.length === 1 ? untrusted[0] : 'NAME'}". Otherwise, ${isShared ? restrict : ''}use the object store or a pool on a trusted node.`,
+    hint: `If a node may read and delete all backups, an administrator can run "quorate host set --trust ${untrusted.length === 1 ? untrusted[0] : 'NAME'}". Otherwise, ${isShared ? restrict : ''}use the object store or a pool on a trusted node.`,
     data: { pool: place.name, nodes: [...untrusted] },
   });
 };
@@ -135,7 +135,7 @@ const chooseDefaultNode = async (
   if (ready.length === 0)
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `the trusted nodes that can store the backup are down: ${formatNames(others.map(({ name }) => name))}`,
-      hint: 'Start one of them, run "quorate node trust" for another node, or configure an object store.',
+      hint: 'Start one of them, run "quorate host set --trust" for another node, or configure an object store.',
     });
   const capable = ready.filter((node) => findMissingCapabilities(node, ['restic']) === null);
   const candidates = (capable.length > 0 ? capable : ready).map(({ name }) => name);
@@ -191,7 +191,7 @@ const choosePoolLocation = async (
   if (node === undefined || !pool.nodes.includes(node))
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `${node === undefined ? 'no node has' : `node ${node} does not exist or does not have`} storage pool ${name}`,
-      hint: `Run "quorate pool show ${name}" to see the nodes of the pool.`,
+      hint: `Run "quorate storage show ${name}" to see the nodes of the pool.`,
     });
   const [pools, nodes] = await Promise.all([deps.pools.known(signal), deps.nodes(signal)]);
   const untrusted = findExposedNodes({ pools, nodes }, { name, node });
@@ -222,7 +222,7 @@ export const chooseLocation = async (
   if (to !== 'object-store') return choosePoolLocation(deps, request, signal);
   throw new AppError('CONFLICT', {
     message: 'no object store is configured for this cluster',
-    hint: 'Configure an object store with "quorate backup policy set".',
+    hint: 'Configure an object store with "quorate cluster backup policy set".',
   });
 };
 

@@ -36,7 +36,7 @@ const PRUNE_INTERVAL_MS = 24 * 3_600_000;
 export const backupNotFoundError = (id: string): AppError =>
   new AppError('NOT_FOUND', {
     message: `VM backup ${id} does not exist`,
-    hint: 'Run "quorate vm backup list" to list the VM backups. Add --deleted to find a deleted backup, which "quorate vm backup undelete" recovers.',
+    hint: 'Run "quorate backup list" to list the VM backups. Add --deleted to find a deleted backup, which "quorate backup delete --undo" recovers.',
     data: { id },
   });
 
@@ -144,7 +144,7 @@ export const completeBackup = async (
   if (owner === 'foreign')
     throw new AppError('CONFLICT', {
       message: `${describeLocation(record.place)} already contains this snapshot as another VM backup`,
-      hint: 'Run "quorate vm backup scan" to list that backup.',
+      hint: 'Run "quorate backup scan" to list that backup.',
     });
   if (owner !== 'own')
     await deps.links.call({ node, call: repositoryCalls.writeSideFile }, { destination, name, text }, { signal });

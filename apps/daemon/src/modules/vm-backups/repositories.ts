@@ -126,7 +126,7 @@ export const getRepository = async (deps: BackupsDeps, id: string, signal: Abort
   if (found !== null) return found.value;
   throw new AppError('NOT_FOUND', {
     message: `backup repository ${id} does not exist`,
-    hint: 'Run "quorate vm backup repository list" to list the repositories.',
+    hint: 'Run "quorate backup repository list" to list the repositories.',
   });
 };
 

@@ -222,7 +222,7 @@ export const scanBackups = async (
   if (isIncomplete)
     throw new AppError('POOL_UNUSABLE', {
       message: `the scan for VM backups is incomplete: ${[...failures].join('; ')}`,
-      hint: 'Fix the cause, and run "quorate vm backup scan".',
+      hint: 'Fix the cause, and run "quorate backup scan".',
       data: { isFinal: false },
     });
   return { ...scan.result, errors: [...failures], ...(replacedProjects.length > 0 && { replacedProjects }) };

@@ -98,7 +98,7 @@ const runBootTest = async (
   }
   throw new AppError('NODE_UNSCHEDULABLE', {
     message: `cannot run a boot test of the VM backup: ${reason}`,
-    hint: `The backup is kept. Prepare or trust a node, and then run "quorate vm backup verify ${record.id}".`,
+    hint: `The backup is kept. Prepare or trust a node, and then run "quorate backup verify ${record.id}".`,
   });
 };
 
@@ -122,7 +122,7 @@ export const verifyBackup = async (deps: BackupsDeps, { id, scope }: Request, ru
   throw new AppError('BACKUP_VERIFICATION_FAILED', {
     message: `backup ${id} of VM ${name} failed verification: ${message}`,
     ...(isRepositoryCorrupt && {
-      hint: `The backup repository is corrupt. Run "quorate vm backup create ${name}" to store the VM's data again.`,
+      hint: `The backup repository is corrupt. Run "quorate backup create ${name}" to store the VM's data again.`,
     }),
   });
 };

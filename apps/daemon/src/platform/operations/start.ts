@@ -39,7 +39,7 @@ export type StartRequest = {
 export const createObstacleError = ({ id, kind, group, title, startedBy, startedAtMs }: Obstacle): AppError =>
   new AppError('OPERATION_IN_PROGRESS', {
     message: `${startedBy} started the ${title} at ${formatTime(startedAtMs)}, and it has not ended`,
-    hint: `Wait for it with "quorate task wait ${id}", or cancel it with "quorate task cancel ${id}".`,
+    hint: `Wait for it with "quorate task show --wait ${id}", or cancel it with "quorate task cancel ${id}".`,
     data: { id, kind, group },
   });
 

@@ -13,7 +13,7 @@ export const auditQuery = (trpc: Trpc, filter: AuditFilter) =>
   trpc.audit.list.infiniteQueryOptions({ limit: PAGE_SIZE, ...filter }, { ...PAGINATED, ...LIVE, gcTime: 0 });
 
 /**
- * Returns all matching entries as NDJSON, oldest first, in the format of `quorate audit export`. `onProgress` receives
+ * Returns all matching entries as NDJSON, oldest first, in the format of `quorate cluster audit export`. `onProgress` receives
  * the number of entries searched so far.
  *
  * The entries are fetched page by page, because a plain download cannot carry the session's token, and because each

@@ -9,12 +9,12 @@ const getRestoreCommand = (replicas: Parameters<typeof snapshotCommands>[1]) =>
 describe('snapshotCommands', () => {
   it('includes the backup name in every command', () => {
     expect(snapshotCommands(snapshot, []).every(({ text }) => text.includes(snapshot.name))).toBe(true);
-    expect(snapshotCommands(snapshot, [])[0]?.text).toBe('quorate backup browse quorate-20261121T031500Z.db');
+    expect(snapshotCommands(snapshot, [])[0]?.text).toBe('quorate cluster backup browse quorate-20261121T031500Z.db');
   });
 
   it('includes the dry run of a restore', () => {
     expect(snapshotCommands(snapshot, []).map(({ text }) => text)).toContain(
-      'quorate restore plan quorate-20261121T031500Z.db',
+      'quorate cluster restore apply --dry-run quorate-20261121T031500Z.db',
     );
   });
 

@@ -24,17 +24,17 @@ export const snapshotCommands = (
     {
       label: 'Command to browse the backup',
       hint: 'run on any computer with the quorate CLI',
-      text: `quorate backup browse ${name}`,
+      text: `quorate cluster backup browse ${name}`,
     },
     {
       label: 'Command to compare the backup with the live data',
       hint: 'run on any computer with the quorate CLI',
-      text: `quorate backup diff ${name}`,
+      text: `quorate cluster backup diff ${name}`,
     },
     {
       label: 'Command to preview a cluster restore',
       hint: 'dry run; connect to a replica that has the backup',
-      text: `quorate restore plan ${name}`,
+      text: `quorate cluster restore apply --dry-run ${name}`,
     },
     {
       label: 'Commands to create a new cluster from the backup',

@@ -65,7 +65,7 @@ const CompareAllControl = ({ list }: { readonly list: Differences }) => {
     return (
       <p className="border-t border-line p-4 text-xs text-soft">
         The dashboard shows up to {formatCount(MAX_DIFFERENCES)} differences. Narrow the filter, or export all
-        differences with <code>quorate backup diff … --all</code>.
+        differences with <code>quorate cluster backup diff … --all</code>.
       </p>
     );
   return (

@@ -39,7 +39,7 @@ export const RotationPanel = () => {
         {isPaused && (
           <p className="max-w-prose text-soft">
             Before you resume the rotation, give your clients both CA certificates:{' '}
-            <code className="font-mono text-xs">quorate ca bundle</code>
+            <code className="font-mono text-xs">quorate cluster certificate show --ca</code>
           </p>
         )}
       </div>

@@ -210,7 +210,7 @@ const SignInFailure = ({ failure }: { readonly failure: ApiFailure }) => (
     errorTitle={failure.code === 'SIGN_IN_LOCKED' ? 'Sign-in is temporarily locked' : 'Failed to sign in'}
     hint={
       failure.code === 'NO_QUORUM'
-        ? 'Signing in with a password requires quorum. Start the replicas that are down, or use an API token. If the replicas are permanently lost, run "sudo quorate recover status" on this host.'
+        ? 'Signing in with a password requires quorum. Start the replicas that are down, or use an API token. If the replicas are permanently lost, run "sudo quorate cluster recover status" on this host.'
         : null
     }
   />

@@ -11,7 +11,7 @@ import { RestoreCountsSchema } from './counts';
 
 export const OperationIdSchema = z
   .string()
-  .regex(/^[0-9a-f]{16}$/, 'a restore ID must be 16 hex digits, as shown by "quorate restore status"');
+  .regex(/^[0-9a-f]{16}$/, 'a restore ID must be 16 hex digits, as shown by "quorate cluster restore status"');
 
 export const RestoreVoterSchema = z.object({
   name: MemberNameSchema,

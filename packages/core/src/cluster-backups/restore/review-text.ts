@@ -48,7 +48,7 @@ export const listReviewWarnings = ({ newerState, hasAdministrator }: ChangeSumma
 /** Says what the hold is waiting for and what to do, or how it has ended. */
 export const describeReviewState = ({ state, acceptedBy, isOnHold, awaitedNodes }: RestoreReview): string => {
   const acceptance = {
-    pending: 'The review is waiting for an administrator to run "quorate restore accept".',
+    pending: 'The review is waiting for an administrator to run "quorate cluster restore accept".',
     accepted: `The review was accepted by ${acceptedBy}.`,
     'not-required': 'Nothing needed a decision.',
   }[state];
@@ -56,7 +56,7 @@ export const describeReviewState = ({ state, acceptedBy, isOnHold, awaitedNodes 
   if (awaitedNodes.length === 0) return `The cluster is on hold. ${acceptance}`;
   const omitted = awaitedNodes.length - MAX_NAMED_NODES;
   const names = `${awaitedNodes.slice(0, MAX_NAMED_NODES).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`;
-  return `The cluster is on hold. ${acceptance} These nodes have not reported their VMs: ${names}. Reconnect each node, or power it off and run "quorate ha confirm-off NODE".`;
+  return `The cluster is on hold. ${acceptance} These nodes have not reported their VMs: ${names}. Reconnect each node, or power it off and run "quorate host confirm-off NODE".`;
 };
 
 /** Says what becomes of a record. */

@@ -7,7 +7,7 @@ const disk = { sizesBytes: [10, 10, 10, 10, 10], missingBytes: 15, retention, se
 describe('advice for a full backup disk', () => {
   it('names the command and a retention that leaves space for the next backup', () => {
     expect(adviseOnFullDisk(disk)).toBe(
-      'The disk has space for only 3 retained backups plus the next backup, but retention is 30. Enlarge the disk, or run "quorate backup policy set --retention 3".',
+      'The disk has space for only 3 retained backups plus the next backup, but retention is 30. Enlarge the disk, or run "quorate cluster backup policy set --retention 3".',
     );
   });
 
@@ -26,7 +26,7 @@ describe('advice for a full backup disk', () => {
   });
 
   it('advises another directory when deleting backups cannot help', () => {
-    expect(adviseOnFullDisk({ ...disk, missingBytes: 45 })).toContain('"quorate backup policy set --dir DIR"');
+    expect(adviseOnFullDisk({ ...disk, missingBytes: 45 })).toContain('"quorate cluster backup policy set --dir DIR"');
     expect(adviseOnFullDisk({ ...disk, sizesBytes: [] })).toContain('would not free enough space');
   });
 });

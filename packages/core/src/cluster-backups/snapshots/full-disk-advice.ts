@@ -55,7 +55,7 @@ const formatSettingSteps = (values: Readonly<Record<string, string | number>>, s
     .filter(([key]) => setIn[key] !== undefined)
     .map(([key, value]) => `workers.backup.${key} to ${value} in ${setIn[key]}`);
   const steps = [
-    ...(flags.length === 0 ? [] : [`run "quorate backup policy set ${flags.join(' ')}"`]),
+    ...(flags.length === 0 ? [] : [`run "quorate cluster backup policy set ${flags.join(' ')}"`]),
     ...(edits.length === 0 ? [] : [`set ${edits.join(' and ')} and restart the replica`]),
   ];
   return steps.join(', then ');

@@ -16,7 +16,7 @@ const DAY_MS = 86_400_000;
 const TLS_FILES_REMEDY =
   'Fix the files set in listeners.public.cert_file and key_file. They are reloaded within a minute, without a restart.';
 const ORDER_REMEDY =
-  'Check the DNS records, and either port 80 or the credentials of the DNS provider. Quorate retries automatically. To retry now, select Renew now on the Certificates page, or run "quorate certificate acme renew".';
+  'Check the DNS records, and either port 80 or the credentials of the DNS provider. Quorate retries automatically. To retry now, select Renew now on the Certificates page, or run "quorate cluster certificate acme --renew".';
 const KEY_USES = {
   'CA key': 'The replica cannot accept joins or renew its own certificates.',
   'cluster key': 'The replica cannot encrypt or decrypt stored secrets, so signing in through it may fail.',
@@ -52,7 +52,7 @@ export const certificateChecks = {
           ? 'When the CA expires, all cluster certificates will become invalid, and the replicas will be unable to connect to each other.'
           : 'Replicas cannot open new connections to each other, and no replica can join. Existing connections keep working.',
         evidence: `valid from ${formatTime(notBefore)} to ${formatTime(notAfter)}`,
-        remedy: `${isValid ? 'Rotate' : 'Check the clock of each host with "date -u". If the clocks are correct, rotate'} the CA with "quorate ca rotate start". The rotation takes a few minutes and causes no downtime.`,
+        remedy: `${isValid ? 'Rotate' : 'Check the clock of each host with "date -u". If the clocks are correct, rotate'} the CA with "quorate cluster rotate --ca". The rotation takes a few minutes and causes no downtime.`,
       };
     },
   }),
@@ -89,7 +89,7 @@ export const certificateChecks = {
       ...(file === null && {
         title: `The uploaded certificate ${leftMs <= 0 ? 'has expired' : 'expires soon'}.`,
         impact: 'Browsers and API clients reject an expired certificate.',
-        remedy: 'Upload a new certificate on the Certificates page, or with "quorate certificate upload".',
+        remedy: 'Upload a new certificate on the Certificates page, or with "quorate cluster certificate upload".',
         subject: null,
       }),
     }),
@@ -173,7 +173,7 @@ export const certificateChecks = {
         : 'The replicas restart one at a time, and no replica can join until the rotation finishes. The rotation continues automatically after an outage.',
       evidence: `in phase ${phase} for ${formatCoarseDuration(sinceMs)}${now === null ? '' : `: ${now}`}`,
       remedy: isHeld
-        ? 'Install both CAs on your clients (see "quorate ca bundle"), then run "quorate task resume ca.rotate".'
+        ? 'Install both CAs on your clients (see "quorate cluster certificate show --ca"), then run "quorate task resume ca.rotate".'
         : 'Run "quorate task show ca.rotate". If the rotation is waiting for a replica, start that replica. If the replica is permanently gone, remove it with "quorate cluster member remove".',
     }),
   }),

@@ -49,7 +49,7 @@ export const clusterBackupChecks = {
         : 'This copy failed a test restore, and no other copy has been verified.',
       evidence: `the check "${check}" failed: ${detail}`,
       remedy:
-        `Check the disk of ${replica}, then delete this copy on the Cluster backups page or with "quorate backup delete ${name}". ${hasOther ? '' : 'Create a new backup with "quorate backup create".'}`.trim(),
+        `Check the disk of ${replica}, then delete this copy on the Cluster backups page or with "quorate cluster backup delete ${name}". ${hasOther ? '' : 'Create a new backup with "quorate cluster backup create".'}`.trim(),
       subject: replica,
     }),
   }),
@@ -64,7 +64,7 @@ export const clusterBackupChecks = {
       impact:
         'New changes are not backed up until a backup succeeds. Quorate retries automatically, with increasing delays.',
       evidence: describeFailure(failure),
-      remedy: `${hint ?? 'Run "quorate backup status" to see the cause and how to fix it.'} Afterward, run "quorate backup create --replica ${name}" to test the fix.`,
+      remedy: `${hint ?? 'Run "quorate cluster backup status" to see the cause and how to fix it.'} Afterward, run "quorate cluster backup create --replica ${name}" to test the fix.`,
       subject: name,
     }),
   }),
@@ -86,7 +86,7 @@ export const clusterBackupChecks = {
           ? `the latest verified backups are stored only on removed replicas: ${formatList(gone)}`
           : `${age.ageMs === null ? 'no backup has been verified' : `the latest verified backup is ${formatDuration(floorToMinutes(age.ageMs))} old`}; the target age is ${formatDuration(age.targetAgeMs)}`,
       remedy:
-        'Run "quorate backup create". If the problem returns, check with "quorate backup status" that backups pass verification, and with "quorate backup policy show" that the interval is shorter than the target age.',
+        'Run "quorate cluster backup create". If the problem returns, check with "quorate cluster backup status" that backups pass verification, and with "quorate cluster backup policy show" that the interval is shorter than the target age.',
     }),
   }),
   /** `name` is the only replica that has the newest backup. `isAlone` is true if the cluster has no other replica. */
@@ -104,8 +104,8 @@ export const clusterBackupChecks = {
       impact: 'If that disk fails, both the data and its backups will be lost.',
       evidence: `no recent verified copy exists on another replica, on another disk or in an object store`,
       remedy: isAlone
-        ? 'Configure an object store or a directory on another disk, with "Edit policy" on the Cluster backups page or with "quorate backup policy set --dir /mnt/backups". Alternatively, add a replica to store copies.'
-        : 'Enable copies on the other replicas with "quorate backup policy set --copies yes". If copies are already enabled, run "quorate backup status" to see why they fail.',
+        ? 'Configure an object store or a directory on another disk, with "Edit policy" on the Cluster backups page or with "quorate cluster backup policy set --dir /mnt/backups". Alternatively, add a replica to store copies.'
+        : 'Enable copies on the other replicas with "quorate cluster backup policy set --copies yes". If copies are already enabled, run "quorate cluster backup status" to see why they fail.',
       subject: name,
     }),
   }),
@@ -124,7 +124,7 @@ export const clusterBackupChecks = {
       impact:
         'The restored data contains an older policy that keeps fewer backups. Applying that policy would delete backups that you may still need.',
       evidence: `retention before the restore: ${formatRetention(kept)}; restored retention: ${formatRetention(desired)}`,
-      remedy: `To keep the previous retention, run "quorate backup policy set ${formatRetentionFlags(kept)}". To accept the restored retention and delete the extra backups, run "quorate backup policy set ${formatRetentionFlags(desired)}".`,
+      remedy: `To keep the previous retention, run "quorate cluster backup policy set ${formatRetentionFlags(kept)}". To accept the restored retention and delete the extra backups, run "quorate cluster backup policy set ${formatRetentionFlags(desired)}".`,
     }),
   }),
   RECOVERY_KIT_MISSING: defineCheck<{ readonly problem: KitProblem }>({
@@ -147,7 +147,7 @@ export const clusterBackupChecks = {
         'older-storage': 'replicated storage was enabled after the kit was created',
       }[problem],
       remedy:
-        'Create a recovery kit on the Certificates page or with "quorate recovery-kit create". Store it separately from the backups.',
+        'Create a recovery kit on the Certificates page or with "quorate cluster recovery-kit create". Store it separately from the backups.',
     }),
   }),
   /** `name` is null for the continuous backup. */
@@ -170,7 +170,7 @@ export const clusterBackupChecks = {
       const hint =
         problem === null
           ? `Check the network bandwidth to ${place}.`
-          : 'Run "quorate backup status". If the object store has no backup yet, run "quorate backup create".';
+          : 'Run "quorate cluster backup status". If the object store has no backup yet, run "quorate cluster backup create".';
       return [...uploads, { name: null, place, reason, hint }];
     },
     describe: ({ name, place, reason, hint }) => ({
@@ -182,7 +182,7 @@ export const clusterBackupChecks = {
       impact:
         'If all replicas fail now, the changes that have not been uploaded will be lost. Uploads are retried automatically.',
       evidence: reason,
-      remedy: `${hint ?? 'Check the object store and the workers.backup.s3 settings.'} "quorate backup policy show" shows where each setting is defined.`,
+      remedy: `${hint ?? 'Check the object store and the workers.backup.s3 settings.'} "quorate cluster backup policy show" shows where each setting is defined.`,
       subject: name,
     }),
   }),
@@ -222,7 +222,7 @@ export const clusterBackupChecks = {
       title: `${name} cannot send the backup success ping.`,
       impact: 'Backups are still created, but the monitoring service at ping_url may report them as missing.',
       evidence: describeFailure(failure),
-      remedy: `Check ping_url with "quorate backup policy show", and make sure that ${name} can reach that URL. The ping is retried automatically.`,
+      remedy: `Check ping_url with "quorate cluster backup policy show", and make sure that ${name} can reach that URL. The ping is retried automatically.`,
       subject: name,
     }),
   }),

@@ -55,7 +55,7 @@ export const databaseChecks = {
       impact: 'When the database reaches its quota, the cluster will reject all writes.',
       evidence: `${formatBytes(sizeBytes)} of ${formatBytes(quotaBytes)} used (${Math.floor((100 * sizeBytes) / quotaBytes)}%)${fullInMs === null ? '' : `; full in ${formatCoarseDuration(fullInMs)} at the current growth rate`}`,
       remedy:
-        'Run "quorate cluster defrag" to see what uses the space and to reclaim unused space. If that is not enough, delete unneeded data, or raise etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
+        'Run "quorate cluster database --defrag" to see what uses the space and to reclaim unused space. If that is not enough, delete unneeded data, or raise etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
       subject: name,
     }),
   }),
@@ -70,7 +70,7 @@ export const databaseChecks = {
         'An etcd member reached its quota and raised the NOSPACE alarm. The alarm blocks writes on the whole cluster until it is disarmed.',
       evidence: message,
       remedy:
-        'Run "quorate cluster defrag" to compact and defragment every member and disarm the alarm. If the database is still too large, the command temporarily adds some space. Then delete the largest items that the command lists, or raise etcd.quota_backend_bytes.',
+        'Run "quorate cluster database --defrag" to compact and defragment every member and disarm the alarm. If the database is still too large, the command temporarily adds some space. Then delete the largest items that the command lists, or raise etcd.quota_backend_bytes.',
     }),
   }),
   DISK_UNHEALTHY: defineCheck<{ readonly name: string; readonly disk: Disk }>({
@@ -105,7 +105,7 @@ export const databaseChecks = {
         evidence: disk.isReadOnly ? `${path} is on a read-only file system` : `${path}: ${space}${inodes}${forecast}`,
         remedy: disk.isReadOnly
           ? `Run "dmesg" on ${name} to check for disk errors, then remount the file system read-write. The replica recovers automatically.`
-          : `Free up disk space on ${name}, or enlarge the disk. ${use === 'data' ? 'etcd restarts automatically.' : 'To keep fewer backups, run "quorate backup policy set --retention N". If workers.backup.retention is set in the configuration file, change it there.'}`,
+          : `Free up disk space on ${name}, or enlarge the disk. ${use === 'data' ? 'etcd restarts automatically.' : 'To keep fewer backups, run "quorate cluster backup policy set --retention N". If workers.backup.retention is set in the configuration file, change it there.'}`,
         subject: name,
       };
     },

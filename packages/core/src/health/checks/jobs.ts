@@ -23,8 +23,8 @@ type StalledJobs = {
 /** Jobs without a timeout that have held all slots for this long may never finish. */
 const JOB_STALLED_MS = 10 * 60_000;
 const STALL_REMEDIES = {
-  paused: 'Resume a paused queue with "quorate queue resume NAME".',
-  limited: 'Raise the limit of the queue with "quorate queue set NAME".',
+  paused: 'Resume a paused queue with "quorate job queue set --resume NAME".',
+  limited: 'Raise the limit of the queue with "quorate job queue set NAME".',
   busy: 'If the running jobs are healthy, raise the concurrency of the workers or start more workers.',
 } as const satisfies Record<StalledJobs['reason'], string>;
 
@@ -42,7 +42,7 @@ export const jobChecks = {
         ? {
             title: `Jobs or schedules are pinned to ${replica}, which is not in the cluster.`,
             impact: 'A job or schedule that is pinned to a replica cannot run on any other replica.',
-            remedy: `Assign the schedules to another replica with "quorate schedule set NAME --replica …", and cancel the jobs (see "quorate job list --phase queued"). Alternatively, add a replica named ${replica}.`,
+            remedy: `Assign the schedules to another replica with "quorate job schedule set NAME --replica …", and cancel the jobs (see "quorate job list --phase queued"). Alternatively, add a replica named ${replica}.`,
             subject: replica,
           }
         : {
@@ -81,7 +81,7 @@ export const jobChecks = {
         return `${work} (${jobId === null ? 'no job was created' : `job ${jobId}`}): ${reason}`;
       }),
       remedy:
-        'Run "quorate job show ID", "quorate job list --phase quarantined" or "quorate schedule list", and fix the cause. The check passes when a later run succeeds, or when you retry or delete the failed job.',
+        'Run "quorate job show ID", "quorate job list --phase quarantined" or "quorate job schedule list", and fix the cause. The check passes when a later run succeeds, or when you retry or delete the failed job.',
     }),
   }),
   /** Ready jobs that wait for a paused queue, or for running jobs of which none has ended recently. */
@@ -130,7 +130,7 @@ export const jobChecks = {
         evidence: isKeys
           ? `the records of ${budget.keyKind} keys ${use}`
           : `unfinished jobs ${use}; largest queue: ${budget.largestQueue}`,
-        remedy: `${isKeys ? 'Let the client library generate the keys, and reuse one client for many requests.' : 'Run "quorate queue list". Add workers, resume paused queues, or cancel jobs.'} To raise the limit, increase etcd.quota_backend_bytes on every replica.`,
+        remedy: `${isKeys ? 'Let the client library generate the keys, and reuse one client for many requests.' : 'Run "quorate job queue list". Add workers, resume paused queues, or cancel jobs.'} To raise the limit, increase etcd.quota_backend_bytes on every replica.`,
         subject: isKeys ? 'idempotency-keys' : 'backlog',
       };
     },

@@ -148,7 +148,7 @@ export const networkChecks = {
       impact: 'Connections fail if a load balancer has no healthy backend, or if a node cannot listen on its port.',
       evidence: describeFirst(balancers, ({ name, reason }) => `${name}: ${shorten(reason)}`),
       remedy:
-        'Run "quorate load-balancer show NAME". Check that the backend VMs run, have matching labels and accept connections on the target port. If another process uses the published port, stop that process or publish a different port.',
+        'Run "quorate network load-balancer show NAME". Check that the backend VMs run, have matching labels and accept connections on the target port. If another process uses the published port, stop that process or publish a different port.',
     }),
   }),
   NETWORK_LINK_FAILED: definePublishedCheck<NetworkFault>({

@@ -108,7 +108,7 @@ export const quorumChecks = {
             ? 'If this replica fails, the cluster will be unavailable. If its disk fails, the cluster data will be lost.'
             : 'If either replica fails, the cluster loses its quorum and cannot accept writes.',
         evidence: `${pluralize(voters, 'voter')}${recovery}`,
-        remedy: `Add ${voters === 1 ? 'two replicas' : 'a replica'}. Run "quorate cluster join-token create${voters === 1 ? ' --max-uses 2' : ''}", then run "quorated join" on each new host.${recovered ? ' A former replica needs the option --force.' : ''}`,
+        remedy: `Add ${voters === 1 ? 'two replicas' : 'a replica'}. Run "quorate host add${voters === 1 ? ' --count 2' : ''}", then run "quorated join" on each new host.${recovered ? ' A former replica needs the option --force.' : ''}`,
       };
     },
   }),

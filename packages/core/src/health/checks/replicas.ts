@@ -93,7 +93,7 @@ export const replicaChecks = {
       title: `${name} is in maintenance mode${isUp ? '' : ' and is down'}.`,
       impact: 'The replica will not become the leader or run jobs, and warnings about it are suppressed.',
       evidence: `${reason === '' ? '' : `${reason}; `}set by ${by} until ${formatTime(until)}`,
-      remedy: `Maintenance mode expires automatically. To end it now, run "quorate cluster member uncordon ${name}".`,
+      remedy: `Maintenance mode expires automatically. To end it now, run "quorate cluster member drain --end ${name}".`,
       subject: name,
     }),
   }),
@@ -186,7 +186,7 @@ export const replicaChecks = {
           'The data of this replica is corrupt. The replica must rejoin as a new member and copy the data from the leader.',
       }[reason],
       evidence: `last requested ${formatTimeAgo(agoMs)}; waiting for approval`,
-      remedy: `To approve the request, run "quorate cluster rejoin approve ${name}". The replica moves its old data to the set-aside directory and joins as a learner. To deny the request, run "quorate cluster rejoin deny ${name}".`,
+      remedy: `To approve the request, run "quorate cluster member rejoin --approve ${name}". The replica moves its old data to the set-aside directory and joins as a learner. To deny the request, run "quorate cluster member rejoin --deny ${name}".`,
       subject: name,
     }),
   }),
@@ -197,7 +197,7 @@ const describePendingRejoin = (rejoins: HealthView['rejoins'], name: string) =>
   rejoins.some((rejoin) => rejoin.name === name)
     ? {
         reason: 'the replica has requested to rejoin the cluster',
-        remedy: `Approve the request with "quorate cluster rejoin approve ${name}".`,
+        remedy: `Approve the request with "quorate cluster member rejoin --approve ${name}".`,
       }
     : null;
 

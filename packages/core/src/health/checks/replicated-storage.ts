@@ -58,7 +58,7 @@ export const replicatedStorageChecks = {
             impact: 'VMs can keep running, but Quorate cannot see missing copies or a pool that fills up.',
             evidence: "Ceph's manager does not run, or has no current report from the disks",
             remedy:
-              'Wait a minute, because a manager restarts automatically. If the problem persists, run "quorate storage restart-daemon mgr.HOST".',
+              'Wait a minute, because a manager restarts automatically. If the problem persists, run "quorate storage repair --restart-daemon mgr.HOST".',
           }
         : {
             severity: 'critical',
@@ -149,7 +149,7 @@ export const replicatedStorageChecks = {
         ? 'If the pool fills up again, all VMs in it hang, and no reserve is left to let them continue.'
         : 'After a failure, Ceph may lack the space to restore three copies. When one disk is full, all VMs in the pool hang.',
       evidence: `the fullest disk is ${first.fullestPercent}% full${first.usedBytes === null ? '' : `; ${formatBytes(first.usedBytes)} used, and ${formatBytes(first.safeBytes)} fit after a failure`}`,
-      remedy: `Delete VMs or snapshots, move VMs to another pool, or ${ADD_DISKS}. With three hosts, each host needs more space.${first.isReserveReleased ? ' Then run "quorate storage restore-reserve".' : ''}`,
+      remedy: `Delete VMs or snapshots, move VMs to another pool, or ${ADD_DISKS}. With three hosts, each host needs more space.${first.isReserveReleased ? ' Then run "quorate storage repair --restore-reserve".' : ''}`,
     }),
   }),
   STORAGE_FULL: definePublishedCheck<{ readonly isReserveReleased: boolean }>({
@@ -163,7 +163,7 @@ export const replicatedStorageChecks = {
       evidence: `a disk has reached its limit${first?.isReserveReleased ? ', and the reserve is used up' : ''}`,
       remedy: first?.isReserveReleased
         ? `Delete stopped VMs or their snapshots, or ${ADD_DISKS}. With three hosts, each host needs more space.`
-        : `Run "quorate storage release-reserve" to allow writes again. Then immediately stop the VMs that fill the pool, and delete VMs or snapshots, or ${ADD_DISKS}.`,
+        : `Run "quorate storage repair --release-reserve" to allow writes again. Then immediately stop the VMs that fill the pool, and delete VMs or snapshots, or ${ADD_DISKS}.`,
     }),
   }),
   STORAGE_DETACHED: definePublishedCheck<{ readonly hosts: readonly string[] }>({
@@ -175,7 +175,7 @@ export const replicatedStorageChecks = {
       title: 'Replicated storage is not attached to the cluster.',
       impact: 'New VMs cannot use it, and Quorate may not notice a failed disk or a pool that fills up.',
       evidence: `Ceph runs on ${formatList(first?.hosts ?? [])}, but the cluster has no record or no storage pool for it`,
-      remedy: 'Run "quorate storage attach". It changes nothing in Ceph.',
+      remedy: 'Run "quorate storage enable --attach". It changes nothing in Ceph.',
     }),
   }),
   STORAGE_LOST: definePublishedCheck<{ readonly pool: string }>({
@@ -188,7 +188,7 @@ export const replicatedStorageChecks = {
       impact: 'The VMs in the pool have lost their disks, and new VMs cannot use the pool.',
       evidence: `no host of the cluster has the Ceph files of storage pool ${first?.pool}`,
       remedy:
-        'If the original storage hosts still exist, add them to the cluster and run "quorate storage attach". Otherwise, run "quorate storage enable" to create the pool again, empty. Then delete its VMs, and restore them with "quorate vm backup restore".',
+        'If the original storage hosts still exist, add them to the cluster and run "quorate storage enable --attach". Otherwise, run "quorate storage enable" to create the pool again, empty. Then delete its VMs, and restore them with "quorate restore".',
     }),
   }),
   STORAGE_RELEASE_UNSUPPORTED: definePublishedCheck<{ readonly version: string; readonly notice: string }>({
@@ -201,7 +201,7 @@ export const replicatedStorageChecks = {
       impact: first?.notice ?? '',
       evidence: `Ceph ${first?.version}`,
       remedy:
-        'Install the security updates of your distribution, and keep untrusted devices off the network of the hosts. To accept the risk, run "quorate storage acknowledge".',
+        'Install the security updates of your distribution, and keep untrusted devices off the network of the hosts. To accept the risk, run "quorate storage repair --accept-unsupported".',
     }),
   }),
   STORAGE_CEPH_WARNING: definePublishedCheck<{
@@ -268,13 +268,13 @@ const describeDiskRepair = (disks: readonly DownDisk[]): string => {
   const disk = disks.find(({ isOnline }) => isOnline);
   return disk === undefined
     ? describeHostRepair(disks[0]?.host)
-    : `Host ${disk.host} is running, so check its storage network, and try "quorate storage restart-daemon osd.${disk.osd}". Then check the disk with "quorate host disk list ${disk.host}". Only if the disk has failed, connect a new one and run "quorate storage replace-disk ${disk.osd}".`;
+    : `Host ${disk.host} is running, so check its storage network, and try "quorate storage repair --restart-daemon osd.${disk.osd}". Then check the disk with "quorate host disk list ${disk.host}". Only if the disk has failed, connect a new one and run "quorate storage replace-disk ${disk.osd}".`;
 };
 
 const describeMonitorRepair = (down: string | undefined, offline: string | undefined): string => {
   if (offline !== undefined) return describeHostRepair(offline);
   if (down === undefined) return `Three monitors require three storage hosts, so ${ADD_DISKS} on another host.`;
-  return `Host ${down} is running, so check its storage network, its clock and the free space on its system disk. Then try "quorate storage restart-daemon mon.${down}".`;
+  return `Host ${down} is running, so check its storage network, its clock and the free space on its system disk. Then try "quorate storage repair --restart-daemon mon.${down}".`;
 };
 
 const describeHostRepair = (host = 'HOST'): string =>

@@ -27,7 +27,7 @@ export const vmBackupChecks = {
           return `repository ${id} in ${location} (${named || 'no backup is known to be affected'})`;
         }),
         remedy:
-          'Check the storage, and back up the VMs again. Delete the backups that "quorate vm backup list" still shows as corrupt. The check passes after the next daily check, or after "quorate vm backup repository check ID".',
+          'Check the storage, and back up the VMs again. Delete the backups that "quorate backup list" still shows as corrupt. The check passes after the next daily check, or after "quorate backup repository check ID".',
       };
     },
   }),
@@ -49,7 +49,7 @@ export const vmBackupChecks = {
           : `repository ${entry.id} in ${entry.location} has not been checked for two days`,
       ),
       remedy: entries.some((entry) => 'replica' in entry)
-        ? 'Run "apt install restic" on every replica, or trust a node that has restic with "quorate node trust NAME".'
+        ? 'Run "apt install restic" on every replica, or trust a node that has restic with "quorate host set --trust NAME".'
         : 'Run "quorate job list --kind vm.backup-scrub" to see whether the jobs fail or wait, and make the destination reachable. If the destination no longer exists, delete its backups from the list.',
     }),
   }),
@@ -64,7 +64,7 @@ export const vmBackupChecks = {
         'A file or image has not been uploaded for more than an hour, so it would not survive the loss of all hosts.',
       evidence: describeFirst(missing, ({ kind, name }) => `${kind} ${name}`),
       remedy:
-        'Run "quorate site upload" to retry the upload and see its errors. After the loss of all hosts, run "quorate site restore" first.',
+        'Run "quorate cluster site upload" to retry the upload and see its errors. After the loss of all hosts, run "quorate cluster site restore" first.',
     }),
   }),
   VM_BACKUP_FAILED: definePublishedCheck<{ readonly vm: string; readonly reason: string }>({
@@ -77,7 +77,7 @@ export const vmBackupChecks = {
       impact:
         'The latest backup of the VM failed or did not pass verification, so recent changes to its disks may not be recoverable.',
       evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
-      remedy: `Fix the cause, and run "quorate vm backup create ${toVmArgument(vms)}". The check passes after the next successful backup of the VM. After a failed verification, that backup must be verified.`,
+      remedy: `Fix the cause, and run "quorate backup create ${toVmArgument(vms)}". The check passes after the next successful backup of the VM. After a failed verification, that backup must be verified.`,
     }),
   }),
   /** `dueAtMs` is the first time of the schedule since which the VM has not been backed up. */
@@ -96,7 +96,7 @@ export const vmBackupChecks = {
         ({ vm, dueAtMs, ...source }) =>
           `${vm} was due at ${formatTime(dueAtMs)} (${'policy' in source ? `policy ${source.policy}` : `schedule ${source.schedule}`})`,
       ),
-      remedy: `Run "quorate job list --kind vm.backup" to see whether the jobs fail or wait. To back up the VM now, run "quorate vm backup create ${toVmArgument(vms)}".`,
+      remedy: `Run "quorate job list --kind vm.backup" to see whether the jobs fail or wait. To back up the VM now, run "quorate backup create ${toVmArgument(vms)}".`,
     }),
   }),
   /** `nodes` have the repository's directory, and are not trusted. */
@@ -118,7 +118,7 @@ export const vmBackupChecks = {
           `repository ${id} in storage pool ${pool} (${describeFirst(nodes, (n) => `node ${n}`)})`,
       ),
       remedy:
-        'If the node may read and delete all backups, run "quorate node trust NAME". Otherwise, restrict a shared pool to trusted nodes with "quorate pool set POOL --node NAME", and export its directory only to them. Alternatively, back up to the object store or a trusted node, copy the existing backups there with "quorate vm backup copy ID", and delete the originals. This check then clears when their recovery period has ended.',
+        'If the node may read and delete all backups, run "quorate host set --trust NAME". Otherwise, restrict a shared pool to trusted nodes with "quorate storage set POOL --node NAME", and export its directory only to them. Alternatively, back up to the object store or a trusted node, copy the existing backups there with "quorate backup copy ID", and delete the originals. This check then clears when their recovery period has ended.',
     }),
   }),
 };

@@ -43,7 +43,7 @@ export const vmChecks = {
       impact:
         'A VM that crashed, had a kernel panic, was paused by full or failing storage, or exists on no node stays down until an operator acts.',
       evidence: describeFirst(vms, ({ vm, node, state }) => `${vm} on ${node} ${FAILED_VM_STATES[state]}`),
-      remedy: `Find the cause with "quorate vm show ${toVmArgument(vms)}" and "quorate vm logs ${toVmArgument(vms)}". Then start a crashed VM, reset a panicked VM, or fix the storage and resume a paused VM. Delete a missing VM, and restore it from a backup if you need it. To leave the VM off, run "quorate vm poweroff ${toVmArgument(vms)}".`,
+      remedy: `Find the cause with "quorate vm show ${toVmArgument(vms)}" and "quorate vm logs ${toVmArgument(vms)}". Then start a crashed VM, reset a panicked VM, or fix the storage and resume a paused VM. Delete a missing VM, and restore it from a backup if you need it. To leave the VM off, run "quorate vm stop --force ${toVmArgument(vms)}".`,
     }),
   }),
   VM_CHANGE_FAILING: definePublishedCheck<{
@@ -59,7 +59,7 @@ export const vmChecks = {
       title: `${countVms(vms, 'keeps', 'keep')} failing to start, stop or apply an edit.`,
       impact: 'The node could not apply the latest change of the VM. Quorate retries the change about once a minute.',
       evidence: describeFirst(vms, ({ vm, action, reason }) => `${vm} failed to ${action}: ${shorten(reason)}`),
-      remedy: `Fix the cause that "quorate vm show ${toVmArgument(vms)}" reports. To give up on a start, run "quorate vm poweroff ${toVmArgument(vms)}".`,
+      remedy: `Fix the cause that "quorate vm show ${toVmArgument(vms)}" reports. To give up on a start, run "quorate vm stop --force ${toVmArgument(vms)}".`,
     }),
   }),
   VM_RESTORE_STALLED: definePublishedCheck<{ readonly vm: string; readonly reason: string }>({
@@ -144,7 +144,8 @@ export const vmChecks = {
       title: holds[0]?.isActive ? 'High availability is suspended.' : 'High availability is being suspended.',
       impact: HA_STATE_TEXTS[holds[0]?.isActive ? 'suspended' : 'suspending'],
       evidence: describeFirst(holds, ({ reason, by }) => `${by}: ${reason}`),
-      remedy: 'Run "quorate ha status" to see the nodes. When the work is finished, run "quorate ha resume".',
+      remedy:
+        'Run "quorate cluster ha" to see the nodes. When the work is finished, run "quorate cluster ha --resume".',
     }),
   }),
   /** `blocksAllVms` means that the node has not reported its VMs since a cluster restore. */
@@ -164,7 +165,7 @@ export const vmChecks = {
         : 'A disarmed node may still be running its HA VMs, so those VMs do not fail over.',
       evidence: describeFirst(nodes, ({ node, isAlive }) => `${node} is ${isAlive ? 'connected' : 'unreachable'}`),
       remedy:
-        'Reconnect the node, which then re-arms automatically. Otherwise, power off its host and run "quorate ha confirm-off NODE".',
+        'Reconnect the node, which then re-arms automatically. Otherwise, power off its host and run "quorate host confirm-off NODE".',
     }),
   }),
   VM_UNMANAGED: definePublishedCheck<{ readonly node: string; readonly count: number }>({
@@ -178,7 +179,7 @@ export const vmChecks = {
         "The cluster does not adopt these VMs automatically, for example because it has not signed them. They use the node's resources, but belong to no project and have no backups. A VM that ran during a restore keeps its last security groups, but may not reach other nodes in an overlay network, and is blocked if another VM gets its address. Other unmanaged VMs have no overlay network.",
       evidence: describeFirst(nodes, ({ node, count }) => `${node}: ${pluralize(count, 'VM')}`),
       remedy:
-        'Run "quorate vm unmanaged list", and adopt or discard each VM. If you do not know where a VM came from, check whether its node is compromised.',
+        'Run "quorate vm list --unmanaged", and adopt or discard each VM. If you do not know where a VM came from, check whether its node is compromised.',
     }),
   }),
   /** `used` and `limit` are formatted amounts, such as "64 GiB". */

@@ -171,7 +171,7 @@ const requireStorageAddress = (config: HostNetworkConfig, input: PlanInput): voi
     message,
     hint: network
       ? `Give the host another address in the storage network ${network}.`
-      : `Keep the address on any interface. To change it, first run "quorate node drain ${self.name}", and wait until "quorate storage status" is healthy.`,
+      : `Keep the address on any interface. To change it, first run "quorate host maintenance --vms-only ${self.name}", and wait until "quorate storage status" is healthy.`,
     data: { problems: [message] },
   });
 };

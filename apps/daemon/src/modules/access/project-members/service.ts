@@ -51,7 +51,7 @@ export const createProjectMembersService = (deps: Deps) => ({
     if (role === null && previous === null && !idempotency.isRetry)
       throw new AppError('NOT_FOUND', {
         message: `${kind} ${name} was not granted a role in project ${project}`,
-        hint: `Run "quorate project members ${project}". Access can also come from an OIDC group or a cluster role.`,
+        hint: `Run "quorate project show --members ${project}". Access can also come from an OIDC group or a cluster role.`,
       });
     return previous;
   },

@@ -134,7 +134,7 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
       if (credentials.twoFactor !== null)
         throw new AppError('CONFLICT', {
           message: 'two-factor authentication is already enabled',
-          hint: 'To get new recovery codes, run "quorate account 2fa recovery-codes". To use another authenticator app, run "quorate account 2fa disable" first.',
+          hint: 'To get new recovery codes, run "quorate account 2fa --recovery-codes". To use another authenticator app, run "quorate account 2fa --disable" first.',
         });
       return {
         ...credentials,
@@ -166,7 +166,7 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
       if (pending === null && credentials.twoFactor !== null)
         throw new AppError('CONFLICT', {
           message: 'two-factor authentication is already enabled, and its recovery codes cannot be shown again',
-          hint: 'Generate new recovery codes on the Account page, or with "quorate account 2fa recovery-codes".',
+          hint: 'Generate new recovery codes on the Account page, or with "quorate account 2fa --recovery-codes".',
         });
       if (pending === null || nowMs - pending.atMs > CONFIRM_WITHIN_MS)
         throw new AppError('CONFLICT', {

@@ -126,7 +126,7 @@ export const stalePlanError = (paths: readonly string[]): AppError => {
 const withProgress = (cause: AppError, { id, written, planned }: RestoreProgressRecord): AppError =>
   new AppError(cause.code, {
     message: `the restore stopped after ${written} of ${planned} records, and the remaining records are unchanged: ${cause.message}`,
-    hint: `Create a new restore plan to continue, or undo the partial restore: quorate backup undo-records ${id}`,
+    hint: `Create a new restore plan to continue, or undo the partial restore: quorate cluster backup restore-records --undo ${id}`,
     data: { ...cause.data, restoreId: id, written, planned },
     cause,
   });

@@ -131,7 +131,7 @@ export const createRecordRestoreService = (deps: RecordRestoreDeps) => ({
     if (stored === null)
       throw new AppError('NOT_FOUND', {
         message: `record restore ${id} does not exist or is more than one day old`,
-        hint: 'Run "quorate backup undo-records" without an ID to list the restores that can be undone.',
+        hint: 'Run "quorate cluster backup restore-records --undo" without an ID to list the restores that can be undone.',
       });
     const { snapshot, selection, undone } = stored.value;
     audit.change({ target: `${snapshot} ${selection}`, before: { written: stored.value.written, undone } });

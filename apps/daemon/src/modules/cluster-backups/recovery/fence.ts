@@ -171,7 +171,7 @@ const assertNotRemoved = (deps: FenceDeps, received: readonly PeerResponse[]): v
   if (reporter === undefined || !deps.isMember || deps.quorumHistory.hasQuorum()) return;
   throw new AppError('MEMBER_REMOVED', {
     message: `replica ${deps.memberName} was removed from the cluster and its certificates were revoked (reported by ${reporter.url})`,
-    hint: `The replica automatically sends a rejoin request. To see the request, run "quorate cluster rejoin list" on another replica. To join manually, run "quorated join --invite qri_… --name ${deps.memberName} --force".`,
+    hint: `The replica automatically sends a rejoin request. To see the request, run "quorate cluster member rejoin" on another replica. To join manually, run "quorated join --invite qri_… --name ${deps.memberName} --force".`,
     data: { permanent: true, url: reporter.url },
   });
 };
@@ -209,7 +209,7 @@ const fencedError = (deps: FenceDeps, fence: Fence, peerState: 'reachable' | 'un
   const since = peerState === 'unreachable' ? ` (last seen ${formatTime(fence.metAtMs)}, currently unreachable)` : '';
   return new AppError('GENERATION_FENCED', {
     message: `the cluster was recovered or restored while this replica had no quorum: this replica is at generation ${deps.generation}, but ${fence.url} ${peerState === 'unreachable' ? 'was' : 'is'} at generation ${fence.generation}${since}`,
-    hint: `Join this host again. Its current data is moved to the set-aside directory, not deleted. Run "quorate cluster join-token create" on a replica of the cluster, then run "quorated join --invite qri_… --name ${deps.memberName} --force" on this host.`,
+    hint: `Join this host again. Its current data is moved to the set-aside directory, not deleted. Run "quorate host add" on a replica of the cluster, then run "quorated join --invite qri_… --name ${deps.memberName} --force" on this host.`,
     data: { generation: deps.generation, newerGeneration: fence.generation, url: fence.url },
   });
 };

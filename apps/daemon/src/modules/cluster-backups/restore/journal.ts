@@ -132,7 +132,7 @@ const readRecord = async (file: string): Promise<RestoreRecord | null> => {
   } catch (cause) {
     throw new AppError('DATA_DIR_CORRUPT', {
       message: `cannot parse the restore record ${file}`,
-      hint: 'This file records whether the replica uses the restored data or the previous data. Restore the file from a backup, or delete it if "quorate restore status" on the other replicas shows no restore in progress.',
+      hint: 'This file records whether the replica uses the restored data or the previous data. Restore the file from a backup, or delete it if "quorate cluster restore status" on the other replicas shows no restore in progress.',
       cause,
       data: { file },
     });

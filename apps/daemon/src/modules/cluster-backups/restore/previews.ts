@@ -44,7 +44,7 @@ const UNDO_CONSEQUENCES = [
   'Every replica returns to the data that it had before. The newer data is moved to the set-aside directory, and you can switch back to it until the next restore.',
   'VMs, images, nodes and settings keep their current state. So does everything that needs a decision, including what you rolled back after the restore, unless you roll it back in the review of the undo.',
   'All users are signed out and must sign in with their current passwords and two-factor settings. Credentials that were deleted or revoked since the restore stay revoked.',
-  'The cluster is on hold until every node has reported. If something needs a decision, the hold lasts until an administrator runs "quorate restore accept".',
+  'The cluster is on hold until every node has reported. If something needs a decision, the hold lasts until an administrator runs "quorate cluster restore accept".',
   'Writes are unavailable for a few seconds while the replicas restart.',
 ];
 
@@ -126,7 +126,7 @@ export const createPreviews = (deps: PreviewDeps) => {
       } catch (error) {
         signal.throwIfAborted();
         const detail = `the changes cannot be listed before the restore: ${toAppError(error).message}`;
-        const fix = 'Review them after the restore with "quorate restore changes".';
+        const fix = 'Review them after the restore with "quorate cluster restore status --changes".';
         return {
           ...plan,
           checks: [...plan.checks, { id: 'changes', verdict: 'warn', detail, fix }],

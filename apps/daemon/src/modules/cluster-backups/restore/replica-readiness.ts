@@ -77,7 +77,7 @@ export const checkReplicaReadiness = (
       ? null
       : [
           `the replica has not finished restore ${replica.inProgress}`,
-          'Wait for that restore to finish (see "quorate restore status"), or abort it with "quorate restore abort".',
+          'Wait for that restore to finish (see "quorate cluster restore status"), or abort it with "quorate cluster restore undo --abort".',
         ],
   ];
   const problems = results.filter((problem) => problem !== null);

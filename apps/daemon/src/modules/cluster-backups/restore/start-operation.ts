@@ -191,7 +191,7 @@ const isKeyExpired = ({ clock }: RestoreContext, { startedAtMs }: { readonly sta
 const reusedKeyError = (id: string): AppError =>
   new AppError('IDEMPOTENCY_MISMATCH', {
     message: `nothing was restored, because this idempotency key belongs to the earlier restore ${id}`,
-    hint: 'Check "quorate restore status". To start another restore, send the request with a new Idempotency-Key.',
+    hint: 'Check "quorate cluster restore status". To start another restore, send the request with a new Idempotency-Key.',
   });
 
 /**
@@ -238,7 +238,7 @@ const registerRequest = (context: RestoreContext, outcomeRecord: OutcomeRecord):
     if (isPendingOutcome(current.outcome) && !(await isObsoleteCommit(context, current)))
       throw new AppError('RESTORE_REFUSED', {
         message: `another restore is in progress: ${current.snapshot || 'undo of a previous restore'}, requested by ${current.by} on ${current.coordinator}`,
-        hint: 'Check its progress with "quorate restore status" or on the Cluster backups page.',
+        hint: 'Check its progress with "quorate cluster restore status" or on the Cluster backups page.',
         data: { inProgress: current.id },
       });
     supersedes = current.id;

@@ -40,7 +40,7 @@ export const acceptReview = async (
   if (stored?.value.id !== id)
     throw new AppError('NOT_FOUND', {
       message: `${id} is not the latest restore of this cluster, so its review cannot be accepted`,
-      hint: 'Run "quorate restore status" to show the latest restore and its review.',
+      hint: 'Run "quorate cluster restore status" to show the latest restore and its review.',
     });
   const { value: review } = stored;
   if (review.isProvisional)
@@ -63,7 +63,7 @@ export const acceptReview = async (
   if (unknown !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `${unknown} cannot be rolled back, because no change with this ID needs a decision`,
-      hint: 'Run "quorate restore changes", and use the full ID of a change that is marked [DECIDE].',
+      hint: 'Run "quorate cluster restore status --changes", and use the full ID of a change that is marked [DECIDE].',
     });
   const writes = offers.filter(({ key }) => chosen.has(getRollBackId(key)));
   await requireProjects(context, writes, signal);

@@ -48,7 +48,7 @@ export const checkBackupDisk = async (
     throw new AppError('BACKUP_DIR_UNUSABLE', {
       message: `the backup disk for ${dir} is not mounted at ${disk}`,
       hint:
-        `Mount the disk ("mount ${disk}"). Backups will then resume automatically. To use another directory, run "quorate backup policy set --dir DIR". ` +
+        `Mount the disk ("mount ${disk}"). Backups will then resume automatically. To use another directory, run "quorate cluster backup policy set --dir DIR". ` +
         `If you removed the disk permanently, run "mkdir -p ${dir} && touch ${join(dir, ACCEPT_FILE)}".`,
       data: { dir },
     });

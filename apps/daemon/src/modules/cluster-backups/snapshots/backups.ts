@@ -247,7 +247,7 @@ const requireSnapshot = async (deps: BackupsDeps, name: string, signal: AbortSig
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
     message: `cluster backup ${name} was not found on any replica`,
-    hint: 'Run "quorate backup list" to list the cluster backups.',
+    hint: 'Run "quorate cluster backup list" to list the cluster backups.',
     data: { name },
   });
 };

@@ -103,7 +103,7 @@ export const chooseFetchReplica = (
   const names = ranked.map(({ replica }) => replica).join(', ');
   throw new AppError('CONFLICT', {
     message: `${requested === null ? 'no reachable replica has access' : `replica ${requested} has no access`} to ${locations.join(' or ')}${names === '' ? '' : `; replicas with access: ${names}`}`,
-    hint: 'Configure the object store for the whole cluster with "quorate backup policy set --s3-endpoint …" or on the Cluster backups page.',
+    hint: 'Configure the object store for the whole cluster with "quorate cluster backup policy set --s3-endpoint …" or on the Cluster backups page.',
     data: { name },
   });
 };
@@ -112,7 +112,7 @@ export const chooseFetchReplica = (
 export const offSiteOnlyError = (name: string, copies: readonly { readonly replica: string }[]): AppError =>
   new AppError('NOT_FOUND', {
     message: `backup ${name} is not on any replica; it is stored only in ${copies.map(({ replica }) => replica).join(', ')}`,
-    hint: `Download the backup to a replica first: quorate backup fetch ${name} --wait`,
+    hint: `Download the backup to a replica first: quorate cluster backup import --from-object-store ${name} --wait`,
     data: { name },
   });
 
@@ -127,5 +127,5 @@ const formatCandidates = (candidates: readonly BackupState[]): string =>
 const notReadyError = (message: string): AppError =>
   new AppError('BACKUP_DIR_UNUSABLE', {
     message,
-    hint: 'A replica is ready to create backups shortly after it starts. Retry, or check "quorate backup status".',
+    hint: 'A replica is ready to create backups shortly after it starts. Retry, or check "quorate cluster backup status".',
   });

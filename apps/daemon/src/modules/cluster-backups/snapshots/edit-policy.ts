@@ -68,7 +68,7 @@ export const createPolicyEditor = (deps: PolicyDeps) => ({
     if (found?.record === null)
       throw new AppError('RECORD_UNREADABLE', {
         message: 'this version of Quorate cannot read the stored backup policy',
-        hint: 'Run "quorate backup policy reset" to revert to the configuration files, then set the policy again.',
+        hint: 'Run "quorate cluster backup policy set --reset" to revert to the configuration files, then set the policy again.',
       });
     return describePolicy(deps, found, signal);
   },
@@ -140,7 +140,7 @@ const requireBucketKept = async (
   if (vms[0] === undefined) return;
   throw new AppError('IN_USE', {
     message: `the object store cannot be changed or removed, because VM ${vms[0]} is still being restored from it`,
-    hint: `Wait for the copy with "quorate vm backup wait ${vms[0]}". If the object store is lost, delete the VM, undo its restore, or restore another backup in place.`,
+    hint: `Wait for the copy with "quorate vm wait --restore ${vms[0]}". If the object store is lost, delete the VM, undo its restore, or restore another backup in place.`,
     data: { vms },
   });
 };

@@ -45,7 +45,7 @@ export const fetchCopy = async (
   if (found === null)
     throw new AppError('NOT_FOUND', {
       message: `backup ${name} was not found in ${places.map(({ place }) => place).join(' or ')}`,
-      hint: 'Run "quorate backup show" to see where the backup is stored.',
+      hint: 'Run "quorate cluster backup show" to see where the backup is stored.',
       data: { isFinal: true },
     });
   const { place, folder, sizeBytes, sha256, keyId } = found;

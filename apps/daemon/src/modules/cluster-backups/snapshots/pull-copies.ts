@@ -100,7 +100,7 @@ export const pullSnapshot = async (deps: PullDeps, source: CopySource, signal: A
     if (file.sha256 !== source.sha256)
       throw new AppError('SNAPSHOT_CORRUPT', {
         message: `the copy of backup ${source.name} received from ${source.from} is corrupt: SHA-256 checksum mismatch`,
-        hint: `Verify the copy on ${source.from}: quorate backup verify ${source.name} --replica ${source.from}.`,
+        hint: `Verify the copy on ${source.from}: quorate cluster backup verify ${source.name} --replica ${source.from}.`,
       });
     await commitCopy(deps, { source, temporary }, signal);
   } catch (error) {

@@ -35,7 +35,7 @@ const undelete = async (context: UndeleteContext, name: string, { actor, idempot
   if (locations.length === 0 && !idempotency.isRetry)
     throw new AppError('NOT_FOUND', {
       message: `there is no deleted cluster backup named ${name}`,
-      hint: 'Run "quorate backup deleted" to list the backups that can be undeleted.',
+      hint: 'Run "quorate cluster backup list --deleted" to list the backups that can be undeleted.',
       data: { name },
     });
   for (let isStored = false; !isStored; ) {

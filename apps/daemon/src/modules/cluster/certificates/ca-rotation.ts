@@ -100,7 +100,7 @@ export const createCaRotation = (deps: CaRotationDeps) => {
       if ((await findOpen({ signal })) === null) return;
       throw new AppError('CONFLICT', {
         message: 'new hosts cannot join while a CA rotation is in progress',
-        hint: 'Run "quorate task wait ca.rotate", and then create a new join token. Existing invitations refer to the old CA.',
+        hint: 'Run "quorate task show --wait ca.rotate", and then create a new join token. Existing invitations refer to the old CA.',
       });
     },
   };

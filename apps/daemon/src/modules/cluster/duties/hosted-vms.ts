@@ -69,7 +69,7 @@ export const createHostChecks = (
     if (vms.length > 0)
       throw new AppError('DOWNTIME_NOT_ALLOWED', {
         message: `${member.name} runs ${formatHostedVms(vms)} with high availability, which would be powered off when the replica leaves the cluster`,
-        hint: `Run "quorate node drain ${member.name}" first.`,
+        hint: `Run "quorate host maintenance --vms-only ${member.name}" first.`,
       });
   },
 });

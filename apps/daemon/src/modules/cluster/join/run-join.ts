@@ -188,7 +188,7 @@ const readToken = async (token: JoinRequest['token']): Promise<string> => {
   if (text !== null && text.trim() !== '') return text.trim();
   throw new AppError('JOIN_TOKEN_INVALID', {
     message: text === null ? `the token file ${token.path} does not exist` : `the token file ${token.path} is empty`,
-    hint: 'Run "quorate cluster join-token create" on a replica of the cluster, and write the token to the token file.',
+    hint: 'Run "quorate host add" on a replica of the cluster, and write the token to the token file.',
   });
 };
 

@@ -267,7 +267,7 @@ const requireReplaceable = async ({ dataDir, etcdDir }: RestorePaths, replacesDa
   if (!replacesData)
     throw new AppError('CONFLICT', {
       message: `${dataDir} already contains the data of a replica`,
-      hint: 'Use --force to move the existing data to set-aside/, which keeps the latest three copies. To restore a running cluster, use "quorate restore".',
+      hint: 'Use --force to move the existing data to set-aside/, which keeps the latest three copies. To restore a running cluster, use "quorate cluster restore".',
       data: { dataDir },
     });
   const dataDirStat = await stat(dataDir);

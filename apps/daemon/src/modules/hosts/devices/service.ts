@@ -154,7 +154,7 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
       return inventory.allocationGuard;
     },
     findWarnings: ({ metadata: { name }, spec }) => {
-      const message = `No project may use this ${deviceKind.noun} yet. Run "quorate device grant ${name} PROJECT".`;
+      const message = `No project may use this ${deviceKind.noun} yet. Run "quorate host device set ${name} --grant PROJECT".`;
       return spec.projects.length === 0 ? [{ code: 'DEVICE_NOT_GRANTED', message }] : [];
     },
   });

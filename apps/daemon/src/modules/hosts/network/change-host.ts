@@ -203,7 +203,7 @@ const verify: NetworkStep = async (deps, operation, { signal: stepSignal }) => {
     const checks = listChecks(neighborhood, links).filter(({ key }) => !excused.includes(key));
     const failures = (await runChecks(deps.calls, checks, signal)).map(({ message }) => message);
     if (trial.needsConfirmation && trial.phase !== 'confirmed')
-      failures.push(`an administrator must confirm it with "quorate host network confirm ${name}"`);
+      failures.push(`an administrator must confirm it with "quorate host network apply --confirm ${name}"`);
     return failures.length > 0 ? waitFor(failures) : { kind: 'next' };
   } catch (error) {
     stepSignal.throwIfAborted();

@@ -227,12 +227,12 @@ const listContents = async (
     {
       names: vms,
       problem: `${name} still hosts these VMs`,
-      remedy: `Migrate the VMs with "quorate node drain ${name}", or delete them.`,
+      remedy: `Migrate the VMs with "quorate host maintenance --vms-only ${name}", or delete them.`,
     },
     {
       names: backedUp,
       problem: `${name} stores the only copy of backups of these VMs`,
-      remedy: `Create new VM backups in another location, then delete the backups on this node (see "quorate vm backup list"). ${getDeletedBackupsHint(deadlinesMs)}`,
+      remedy: `Create new VM backups in another location, then delete the backups on this node (see "quorate backup list"). ${getDeletedBackupsHint(deadlinesMs)}`,
     },
     {
       names: await imagesOnlyOn(name, signal),

@@ -3,7 +3,7 @@
  *
  * Only a departure that this replica sees while it serves counts. A restore or a recovery also changes the members, but
  * its records may not know all VMs of a node, so those nodes stay. If no replica sees the departure,
- * `quorate node delete` removes the node.
+ * `quorate host remove` removes the node.
  */
 import type { Member } from '@quorate/core/cluster/member';
 import { isAppError } from '@quorate/core/errors/app-error';

@@ -272,7 +272,7 @@ const returnHost: Step = async (deps, input) => {
   if (!host.node.isAlive && record.isCanceled)
     return {
       ...done,
-      notes: [`The node is offline. Run "quorate node uncordon ${host.name}" when it is back.`, ...left],
+      notes: [`The node is offline. Run "quorate host set --schedulable ${host.name}" when it is back.`, ...left],
     };
   if (host.node.state === 'maintenance') await nodes.uncordon(host.name, context);
   const unfinished = await returnVms(deps, input);

@@ -37,7 +37,7 @@ export const defineReplacement = (deps: ReplacementDeps): OperationDefinition<Re
     join: {
       title: 'waiting for the new host',
       run: async ({ data }, { signal }) => {
-        const command = `"quorate host replacement finish ${data.name}"`;
+        const command = `"quorate host replace --finish ${data.name}"`;
         const joined = `the new host has joined. Finish the replacement with ${command}`;
         return {
           kind: 'pause',
@@ -89,7 +89,7 @@ const waitForNetwork: ReplacementStep = async ({ networks }, { data }, { signal 
     kind: 'fail',
     code: 'HOST_REPLACEMENT_INCOMPLETE',
     message: change?.failure?.message ?? 'the network change was canceled',
-    hint: `Fix the cause, and run "quorate host replacement finish ${data.name}" again.`,
+    hint: `Fix the cause, and run "quorate host replace --finish ${data.name}" again.`,
   };
 };
 
@@ -128,7 +128,7 @@ const restoreLostVms: ReplacementStep = async (
     kind: 'fail',
     code: 'HOST_REPLACEMENT_INCOMPLETE',
     message: `restored ${pluralize(restoredVms, 'VM')}, but failed to restore ${formatNames(failures)}`,
-    hint: `Fix the causes, and run "quorate host replacement finish ${name}" again.`,
+    hint: `Fix the causes, and run "quorate host replace --finish ${name}" again.`,
     notes,
   };
 };

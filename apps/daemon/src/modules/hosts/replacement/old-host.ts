@@ -33,7 +33,7 @@ export const findOldHost = async (
   if (earlier !== null && isTaskOpen(earlier) && (isMemberTaken || (isNodeTaken && earlier.step !== 'remove')))
     throw new AppError('CONFLICT', {
       message: `a new host has already joined as ${name}`,
-      hint: `Run "quorate host replacement finish ${name}". To replace the new host too, cancel this replacement first.`,
+      hint: `Run "quorate host replace --finish ${name}". To replace the new host too, cancel this replacement first.`,
     });
   if (isOnline || node?.isAlive)
     throw new AppError('HOST_ONLINE', { message: `host ${name} is online, and cannot be replaced` });

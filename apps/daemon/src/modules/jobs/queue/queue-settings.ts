@@ -50,7 +50,7 @@ export const createQueueSettings = ({ etcd, clock }: SettingsDeps) => {
     if (queue !== null) return queue;
     throw new AppError('NOT_FOUND', {
       message: `queue ${name} does not exist`,
-      hint: 'A queue is created when you enqueue its first job or set its limits. Run "quorate queue list" to list the queues.',
+      hint: 'A queue is created when you enqueue its first job or set its limits. Run "quorate job queue list" to list the queues.',
       data: { name },
     });
   };

@@ -124,7 +124,7 @@ const putSchedule = async (
     if (found === null && (await deps.store.count(signal)) >= SCHEDULES_MAX)
       throw new AppError('INVALID_INPUT', {
         message: `the limit of ${SCHEDULES_MAX} schedules has been reached`,
-        hint: 'Delete an unused schedule with "quorate schedule delete NAME".',
+        hint: 'Delete an unused schedule with "quorate job schedule delete NAME".',
       });
     const job = await validateSchedule(deps, { ...input, job: withKnownSecrets(input.job, old) }, signal);
     const record = buildRecord({ ...input, job }, { old, nowMs, actor, edit: etag });
@@ -351,7 +351,7 @@ const requireSchedule = async (
   if (found.stored !== null) return found.stored;
   throw new AppError('RECORD_UNREADABLE', {
     message: `the record of schedule ${name} is unreadable`,
-    hint: 'Replace the schedule with "quorate schedule set --replace", or delete the schedule.',
+    hint: 'Replace the schedule with "quorate job schedule set --replace", or delete the schedule.',
   });
 };
 

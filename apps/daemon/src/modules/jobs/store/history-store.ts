@@ -246,7 +246,7 @@ export const findEvicted = async (
 export const jobEvictedError = (id: string): AppError =>
   new AppError('JOB_EVICTED', {
     message: `job ${id} was evicted from the job history or deleted, so its outcome is unknown`,
-    hint: 'To keep jobs longer, raise the retention with "quorate queue set", or increase etcd.quota_backend_bytes.',
+    hint: 'To keep jobs longer, raise the retention with "quorate job queue set", or increase etcd.quota_backend_bytes.',
     data: { id },
   });
 

@@ -44,14 +44,14 @@ export const storagePoolHandler: KindHandler<'StoragePool'> = {
       throw fieldError(
         ['spec', managedField],
         `must not be set, because replicated storage manages storage pool ${name}`,
-        'Remove the field. To add a node to the pool, use "quorate pool set".',
+        'Remove the field. To add a node to the pool, use "quorate storage set".',
       );
     const spec = current?.isManaged ? { ...declared, ceph: current.spec.ceph } : declared;
     const problem = findSettingsProblem(spec);
     if (problem !== null) {
       const mayBeManaged = current === undefined && spec.ceph === undefined && spec.path === CEPH_POOL;
       const hint =
-        'For the pool of replicated storage, first run "quorate storage enable" or "quorate storage attach".';
+        'For the pool of replicated storage, first run "quorate storage enable" or "quorate storage enable --attach".';
       throw fieldError(['spec', problem.field], problem.message, mayBeManaged ? hint : '');
     }
     const shared = spec.shared || getPoolCapabilities(spec).isAlwaysShared;

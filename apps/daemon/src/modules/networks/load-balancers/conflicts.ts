@@ -73,7 +73,7 @@ export const requireNoBalancers = (network: string, balancers: Balancers): void 
   if (names.length === 0) return;
   throw new AppError('IN_USE', {
     message: `network ${network} is in use by these load balancers: ${names.slice(0, 10).join(', ')}`,
-    hint: 'Delete each of them with "quorate load-balancer delete NAME".',
+    hint: 'Delete each of them with "quorate network load-balancer delete NAME".',
   });
 };
 

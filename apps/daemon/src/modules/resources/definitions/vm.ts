@@ -167,7 +167,7 @@ export const requireHostNotReplaced = ({ lost, node, spec }: VmRecord): void => 
   if (!lost?.isHostReplaced) return;
   throw new AppError('VM_STATE', {
     message: `VM ${spec.name} was lost with host ${node}, and has not been restored`,
-    hint: `Restore the VM with "quorate host replacement finish ${node}", or delete the VM.`,
+    hint: `Restore the VM with "quorate host replace --finish ${node}", or delete the VM.`,
   });
 };
 

@@ -54,8 +54,8 @@ export const createDiskPool = async (deps: Deps, input: CreateDiskPoolInput, mut
     throw new AppError(code, {
       message: `the file system is mounted on ${name}, but its storage pool was not registered: ${message}`,
       hint: existing
-        ? `Fix the cause, and add the node to storage pool ${pool} with "quorate pool set".`
-        : `Fix the cause, and run "quorate pool create ${pool} --path ${path} --node ${name}".`,
+        ? `Fix the cause, and add the node to storage pool ${pool} with "quorate storage set".`
+        : `Fix the cause, and run "quorate storage create ${pool} --path ${path} --node ${name}".`,
       cause,
     });
   }

@@ -94,7 +94,7 @@ it.each(['creating', 'kept', 'deleted'] as const)(
     await putBackup('r0', phase);
     await expect(setNodes('r0', 'n1')).rejects.toMatchObject({
       ...rejection('n1'),
-      hint: expect.stringContaining('quorate node trust n1'),
+      hint: expect.stringContaining('quorate host set --trust n1'),
     });
     expect(probePool).not.toHaveBeenCalled();
     expect((await pools.get('nas', signal)).spec.nodes).toEqual(['r0']);

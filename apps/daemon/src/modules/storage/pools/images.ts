@@ -173,7 +173,7 @@ const copy = async (
   if (!nodes.includes(node))
     throw new AppError('NOT_FOUND', {
       message: `storage pool ${pool} has no node ${node}`,
-      hint: `Run "quorate pool show ${pool}" to list its nodes.`,
+      hint: `Run "quorate storage show ${pool}" to list its nodes.`,
     });
   if (!isPublicImage(image))
     await requirePoolShare(deps, { project: image.project, added: [{ pool: place, node, bytes: 0 }] }, signal);

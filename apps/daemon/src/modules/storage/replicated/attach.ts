@@ -70,7 +70,7 @@ const findCluster = async (deps: StorageDeps, record: StorageRecord | undefined,
   if (fsid === undefined)
     throw new AppError('NOT_FOUND', {
       message: 'no replica and no trusted node that responds runs replicated storage',
-      hint: 'Start the storage hosts. If none is a replica, trust one of them with "quorate node trust".',
+      hint: 'Start the storage hosts. If none is a replica, trust one of them with "quorate host set --trust".',
     });
   if (others.length > 0)
     throw new AppError('CONFLICT', {

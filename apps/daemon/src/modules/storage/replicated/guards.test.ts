@@ -51,7 +51,7 @@ describe('stopping a host', () => {
   it('requires detached storage to be attached only if its Ceph responds', async () => {
     const findBlockers = (responds: boolean, isInUse: boolean) =>
       createGuards('no record', true, responds).findBlockers('n1', signal, { isInUse });
-    expect(await findBlockers(true, false)).toEqual([expect.stringContaining('storage attach')]);
+    expect(await findBlockers(true, false)).toEqual([expect.stringContaining('storage enable --attach')]);
     expect(await findBlockers(false, true)).toEqual([expect.stringContaining('stop all VMs')]);
     expect(await findBlockers(false, false)).toEqual([]);
   });

@@ -34,7 +34,7 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
       // A Ceph that responds can serve VMs that the cluster has no record of. Otherwise, it cannot be attached.
       if (found === null && (await deps.storage.probeDetached(name, signal)))
         return [
-          `${name} runs replicated storage that the cluster has no record of. Run "quorate storage attach" first.`,
+          `${name} runs replicated storage that the cluster has no record of. Run "quorate storage enable --attach" first.`,
         ];
       if (!isInUse) return [];
       return [
@@ -60,7 +60,7 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
     if (found === null && isUp && (await deps.storage.probeDetached(name, signal)))
       throw new AppError('STORAGE_AT_RISK', {
         message: `${name} runs replicated storage that the cluster has no record of`,
-        hint: `First run "quorate storage attach", and then "quorate storage remove-host ${name}".`,
+        hint: `First run "quorate storage enable --attach", and then "quorate storage remove-host ${name}".`,
       });
     if (found === null) return;
     const { record, state } = found;

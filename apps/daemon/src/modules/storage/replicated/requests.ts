@@ -40,7 +40,7 @@ export const enableStorage = (deps: RequestDeps, input: EnableStorageInput, muta
     if (before?.setUp === null)
       throw new AppError('CONFLICT', {
         message: 'replicated storage is already enabled',
-        hint: 'Run "quorate storage add-disk" to add a disk, or "quorate storage attach" if its pool is missing.',
+        hint: 'Run "quorate storage add-disk" to add a disk, or "quorate storage enable --attach" if its pool is missing.',
       });
     const isResumed = before !== null && input.disks.length === 0;
     const orphans = await planRestart(deps, { observation, isResumed }, signal);
@@ -180,7 +180,7 @@ const findOrphans = async (deps: StorageDeps, { fsid, hosts }: StorageRecord, si
   if (silent === undefined) return members;
   throw new AppError('HOST_SERVICE_UNREACHABLE', {
     message: `host ${silent} does not respond, and Ceph may need its monitor`,
-    hint: `Start the host. If it is lost, run "quorate host replace ${silent}" or "quorate node delete ${silent} --force", and select the disks again.`,
+    hint: `Start the host. If it is lost, run "quorate host replace ${silent}" or "quorate host remove ${silent} --force", and select the disks again.`,
   });
 };
 
@@ -203,7 +203,7 @@ const requireNoOtherCeph = async (deps: StorageDeps, { before, selection, lostFs
     if (fsid !== undefined && (fsid !== before?.fsid || !before.hosts.includes(name)))
       throw new AppError('CONFLICT', {
         message: `${name} already belongs to the Ceph cluster ${fsid}`,
-        hint: 'Run "quorate storage attach" to use that cluster. It changes nothing in Ceph.',
+        hint: 'Run "quorate storage enable --attach" to use that cluster. It changes nothing in Ceph.',
       });
   }
 };

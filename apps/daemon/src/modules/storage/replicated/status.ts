@@ -27,7 +27,7 @@ export const DISABLED_STORAGE: StorageStatus = {
 const DETACHED: Problem = {
   severity: 'warning',
   message: 'Hosts run replicated storage, but the cluster has no record of it or no storage pool for it.',
-  remedy: 'Run "quorate storage attach". It changes nothing in Ceph.',
+  remedy: 'Run "quorate storage enable --attach". It changes nothing in Ceph.',
 };
 const SUSPENDED: Problem = {
   severity: 'warning',

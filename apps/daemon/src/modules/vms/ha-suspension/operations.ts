@@ -108,7 +108,7 @@ export const createHaOperations = (deps: HaDeps) => {
         if (clock.monotonic() >= untilMs)
           throw new AppError('TIMEOUT', {
             message: `these nodes have not confirmed the suspension of HA: ${awaited.map(({ name }) => name).join(', ')}`,
-            hint: 'Reconnect each node. If a node is powered off, run "quorate ha confirm-off NODE".',
+            hint: 'Reconnect each node. If a node is powered off, run "quorate host confirm-off NODE".',
           });
       }
     },
@@ -163,7 +163,7 @@ const planConfirmation = async (deps: HaDeps, name: string, caller: Caller): Pro
   if (node === undefined && stored.permit === null)
     throw new AppError('NOT_FOUND', {
       message: `node ${name} does not exist`,
-      hint: 'Run "quorate ha status" to list the nodes.',
+      hint: 'Run "quorate cluster ha" to list the nodes.',
     });
   if (node?.isAlive && !isReplaced(stored))
     throw new AppError('CONFLICT', {

@@ -174,7 +174,7 @@ it('keeps a disarmed VM from starting after its lease has expired, until its nod
   await ha.resume(ADMIN, { signal });
   await expect(replica.vms.start({ name: 'web' }, { actor: { name: 'ada' }, signal })).rejects.toMatchObject({
     code: 'VM_BUSY',
-    hint: expect.stringContaining('quorate ha confirm-off n1'),
+    hint: expect.stringContaining('quorate host confirm-off n1'),
   });
   await expect(replica.hold('n1', { id, run: 'second', isHeld: false })).rejects.toMatchObject({ code: 'VM_BUSY' });
   expect(findHaProblems(await ha.status(signal)).HA_NODE_NOT_REARMED).toMatchObject([{ node: 'n1', isAlive: false }]);
@@ -282,7 +282,7 @@ it.each([
   // The VM may have migrated to n1 after the backup.
   const replica = startReplica(server.client, { nodes, generation: 2 });
   const start = () => replica.hold('n2', { id, run: 'second', isHeld: false });
-  await expect(start()).rejects.toMatchObject({ hint: expect.stringContaining('quorate ha confirm-off n1') });
+  await expect(start()).rejects.toMatchObject({ hint: expect.stringContaining('quorate host confirm-off n1') });
   await ha.confirmOff({ name: 'n1', confirm: 'n1' }, { signal });
   await replica.restoreHold.untilEnded(signal);
   await start();
@@ -301,7 +301,7 @@ it.each([
   expect((await ha.status(signal)).nodes[0]).toMatchObject({ state: 'unknown', isReplaced: true });
   const replica = startReplica(server.client, { nodes, generation: 2 });
   const start = () => replica.hold('n1', { id, run: 'second', isHeld: false });
-  await expect(start()).rejects.toMatchObject({ hint: expect.stringContaining('quorate ha confirm-off n1') });
+  await expect(start()).rejects.toMatchObject({ hint: expect.stringContaining('quorate host confirm-off n1') });
   await confirm(ha);
   await sync('n1', { agentId: 'blank' });
   expect(await readStates()).toEqual(['armed', 'armed', 'armed']);

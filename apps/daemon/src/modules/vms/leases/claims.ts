@@ -252,7 +252,7 @@ const previousClaimsError = (name: string, ttlSeconds: number): AppError =>
 const mayStillRunError = (name: string, node: string, reason: string): AppError =>
   new AppError('VM_BUSY', {
     message: `VM ${name} may still be running on node ${node}, which ${reason}`,
-    hint: `Reconnect the node, or power it off and run "quorate ha confirm-off ${node}".`,
+    hint: `Reconnect the node, or power it off and run "quorate host confirm-off ${node}".`,
     data: { isFinal: false },
   });
 

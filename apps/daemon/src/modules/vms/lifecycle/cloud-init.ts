@@ -151,7 +151,7 @@ const planChange = async (
   if (input.useSavedKeys && savedKeys.length === 0)
     throw new AppError('INVALID_INPUT', {
       message: 'you have no saved SSH keys',
-      hint: 'Save a key with "quorate ssh-key create NAME FILE".',
+      hint: 'Save a key with "quorate account ssh-key create NAME FILE".',
     });
   const settings = await toSeedSettings(input, savedKeys);
   if (hasCredentials(settings)) settings.user ??= await findFirstUser(deps, spec, signal);

@@ -148,6 +148,6 @@ export const choosePool = async (
   if (chosen !== undefined && (chosen.isShared || !ha)) return chosen.place;
   throw new AppError('INVALID_INPUT', {
     message: `high availability requires a shared storage pool, but ${chosen === undefined ? `the ${limits.pools.includes(ALLOW_ALL) ? 'cluster' : 'project'} has none` : `pool ${chosen.place.name} is not shared`}`,
-    hint: 'Use a shared pool. An administrator can set up replicated storage on three hosts with "quorate storage enable", or connect a storage server with "quorate pool create --shared".',
+    hint: 'Use a shared pool. An administrator can set up replicated storage on three hosts with "quorate storage enable", or connect a storage server with "quorate storage create --shared".',
   });
 };

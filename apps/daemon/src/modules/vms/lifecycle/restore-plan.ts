@@ -165,7 +165,7 @@ export const planRestoredVm = async (deps: VmsDeps, restore: Restore, signal: Ab
   if (input.start && imported?.isSourceOff === false)
     throw new AppError('IMPORT_NOT_CONFIRMED', {
       message: `VM ${input.as} was imported, and was backed up before its source was confirmed to be off`,
-      hint: `Restore the backup without --start. Then shut down the source VM, and run "quorate vm confirm-import ${input.as}".`,
+      hint: `Restore the backup without --start. Then shut down the source VM, and run "quorate vm import --confirm ${input.as}".`,
     });
   const ha = input.ha ?? (keepsIdentity && devices.ha);
   const diskPools = devices.disks.map((_, index) => choosePool(restore, index, ha));

@@ -101,7 +101,7 @@ const requireUnmanaged = ({ store }: VmsDeps, { node, id }: VmOnNode, copy: Node
   if (copy === undefined)
     throw new AppError('NOT_FOUND', {
       message: `node ${node} has no VM with the ID ${id}`,
-      hint: 'Run "quorate vm unmanaged list" to list the unmanaged VMs.',
+      hint: 'Run "quorate vm list --unmanaged" to list the unmanaged VMs.',
     });
   const [managed] = store.cache.find('id', id).filter(({ value }) => getAllocatedNodes(value).includes(node));
   // The ID of an unreadable record is not known.
@@ -215,7 +215,7 @@ const planUnsignedRestore = async ({ backups }: VmsDeps, { input, copy }: Adopti
   if (template?.project === input.toProject) return { ...restore, previous: undefined };
   throw new AppError('NOT_FOUND', {
     message: `the VM is still being restored from VM backup ${restore.backup}, which project ${input.toProject} does not have`,
-    hint: 'Adopt the VM into the project of that backup. If the backup is not listed, undelete it or run "quorate vm backup scan".',
+    hint: 'Adopt the VM into the project of that backup. If the backup is not listed, undelete it or run "quorate backup scan".',
   });
 };
 
@@ -226,7 +226,7 @@ const requireOwnVolumes = (spec: VmSpec, { inventory, pools }: PlacementState): 
     if (!pools.some(({ place }) => place.name === name && place.type === type && place.path === path))
       throw new AppError('NOT_FOUND', {
         message: `the VM uses a storage pool ${name}${path === null ? '' : ` at ${path}`}, which this cluster does not have`,
-        hint: 'Create a storage pool with that name and location with "quorate pool create".',
+        hint: 'Create a storage pool with that name and location with "quorate storage create".',
       });
     const owner = inventory.vms.find(
       ({ value }) => value.spec.id !== spec.id && includesVolume(getOwnedVolumes(value.spec), volume),

@@ -198,7 +198,7 @@ const findTargetOutage = async (
   if (lost === undefined) return undefined;
   return new AppError('POOL_UNUSABLE', {
     message: `cannot migrate VM ${record.spec.name}: storage pool ${lost} is not responding on node ${to}`,
-    hint: `Migrate the VM again when "quorate pool show ${lost}" reports no problem.`,
+    hint: `Migrate the VM again when "quorate storage show ${lost}" reports no problem.`,
   });
 };
 

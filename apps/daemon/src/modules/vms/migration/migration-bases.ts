@@ -68,7 +68,7 @@ export const planConversions = (
     if (isSharedWith(from, route.to)) return route.to;
     throw rejection(
       `neither node ${route.from} nor node ${route.to} can access both pools`,
-      `Add both nodes to storage pool ${name} with "quorate pool set".`,
+      `Add both nodes to storage pool ${name} with "quorate storage set".`,
     );
   };
   const converted = copies.filter(({ from, to }) => !storesFiles(from) || !storesFiles(to));

@@ -226,7 +226,7 @@ const createDevicePlanner =
     if ('devices' in result) return result.devices;
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `VM ${vm.name} cannot get its devices: ${result.problem}`,
-      hint: 'Run "quorate device list". Remove the device from another VM, or migrate this VM to a node with a free one first.',
+      hint: 'Run "quorate host device list". Remove the device from another VM, or migrate this VM to a node with a free one first.',
     });
   };
 
@@ -281,7 +281,7 @@ const requirePool = (pools: readonly KnownPool[], name: string): KnownPool => {
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
     message: `storage pool ${name} does not exist`,
-    hint: 'Run "quorate pool list" to list the storage pools.',
+    hint: 'Run "quorate storage list" to list the storage pools.',
   });
 };
 

@@ -111,7 +111,7 @@ export const createRestoreInPlaceHandler = (deps: VmsDeps, startVm: StartVm): Ta
 const originalNotFoundError = ({ name, project }: Template): AppError =>
   new AppError('NOT_FOUND', {
     message: `the VM ${name} from which this backup was created no longer exists in project ${project}`,
-    hint: 'Restore the backup as a new VM: run "quorate vm backup restore" without --in-place.',
+    hint: 'Restore the backup as a new VM: run "quorate restore" without --in-place.',
   });
 
 /** Another VM may have taken the original's name, and a VM that has moved must not get data of its old project. */
@@ -178,7 +178,7 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
   if (operations.filter(({ value }) => 'volumes' in value.progress).length >= MAX_PENDING_CLEANUPS)
     throw new AppError('VM_BUSY', {
       message: `the volumes of earlier restores of VM ${record.spec.name} have not been deleted yet`,
-      hint: 'Check the storage pools with "quorate pool list", and retry in two minutes.',
+      hint: 'Check the storage pools with "quorate storage list", and retry in two minutes.',
     });
   const { node } = stopped.record;
   const cluster = await readPlacementState(deps, signal);

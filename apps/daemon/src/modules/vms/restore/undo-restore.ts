@@ -29,7 +29,7 @@ const planUndo = async (
   if (restore?.previous === undefined)
     throw new AppError('VM_STATE', {
       message: `VM ${name} has no earlier disks, which are kept only while an in-place restore is copying data`,
-      hint: 'Restore another backup with "quorate vm backup restore ID --in-place".',
+      hint: 'Restore another backup with "quorate restore ID --in-place".',
     });
   requireUnprotected(record.spec, 'replace the disks of');
   const stopped = await planStoppedRecord(deps, { record, to: 'undo its restore' }, signal);

@@ -76,7 +76,7 @@ export const createSshKeysService = ({ etcd, clock }: Pick<ServiceContext, 'etcd
         if (key === undefined)
           throw new AppError('NOT_FOUND', {
             message: `you have no saved SSH key named ${name}`,
-            hint: 'Run "quorate ssh-key list" to list your keys.',
+            hint: 'Run "quorate account ssh-key list" to list your keys.',
           });
         context.audit.change({ before: { name, fingerprint: key.fingerprint } });
         return keys.filter((other) => other !== key);
@@ -103,7 +103,7 @@ export const toSshKey = ({ name, publicKey: text }: CreateSshKeyInput, createdAt
 const withKey = (keys: SshKey[], key: StoredSshKey): StoredSshKey[] => {
   const existing = keys.find(({ name, fingerprint }) => name === key.name || fingerprint === key.fingerprint);
   if (existing?.name === key.name && existing.publicKey === key.publicKey) return keys;
-  const hint = 'Delete a key with "quorate ssh-key delete NAME".';
+  const hint = 'Delete a key with "quorate account ssh-key delete NAME".';
   if (existing !== undefined) {
     const problem = existing.name === key.name ? 'another SSH key' : 'this SSH key';
     throw new AppError('CONFLICT', { message: `you have already saved ${problem} as ${existing.name}`, hint });

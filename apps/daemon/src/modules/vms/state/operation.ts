@@ -100,7 +100,7 @@ export const requireNotLost = ({ lost, spec }: VmRecord): void => {
   if (lost === undefined) return;
   throw new AppError('VM_STATE', {
     message: `VM ${spec.name} was lost with its node and has not been restored yet`,
-    hint: 'Run "quorate site restore".',
+    hint: 'Run "quorate cluster site restore".',
   });
 };
 

@@ -104,11 +104,11 @@ export const createAcmeLoops = (
 const unreadableSettingsError = (): AppError =>
   new AppError('RECORD_UNREADABLE', {
     message: 'the stored ACME settings are unreadable',
-    hint: 'Save the settings again with "quorate certificate acme set".',
+    hint: 'Save the settings again with "quorate cluster certificate acme".',
   });
 
 const unreadableUploadError = (): AppError =>
   new AppError('RECORD_UNREADABLE', {
     message: 'the uploaded certificate is unreadable',
-    hint: 'Upload it again with "quorate certificate upload".',
+    hint: 'Upload it again with "quorate cluster certificate upload".',
   });

@@ -121,11 +121,11 @@ const toStatus = ({ config, state, isOrdering }: StoredAcme, { clock, gate }: Ac
 const notConfiguredError = (): AppError =>
   new AppError('NOT_FOUND', {
     message: 'ACME is not configured',
-    hint: 'Configure it with "quorate certificate acme set".',
+    hint: 'Configure it with "quorate cluster certificate acme".',
   });
 
 const uploadedError = (): AppError =>
   new AppError('CONFLICT', {
     message: 'ACME cannot be configured while a certificate is uploaded',
-    hint: 'Delete the uploaded certificate first, with "quorate certificate delete".',
+    hint: 'Delete the uploaded certificate first, with "quorate cluster certificate delete".',
   });

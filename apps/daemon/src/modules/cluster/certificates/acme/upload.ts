@@ -43,7 +43,7 @@ export const createUploadService = (
         if (stored.config !== null || stored.isUnreadable)
           throw new AppError('CONFLICT', {
             message: 'a certificate cannot be uploaded while ACME is configured',
-            hint: 'Delete the ACME certificate first, with "quorate certificate acme delete".',
+            hint: 'Delete the ACME certificate first, with "quorate cluster certificate delete --acme".',
           });
         audit.change({ target: ACME_CERTIFICATE_NAME, before: toStatus(stored.uploaded), after: status });
         return { uploaded };
@@ -60,7 +60,7 @@ export const createUploadService = (
       if (isDeleted || idempotency.isRetry) return toStatus(null);
       throw new AppError('NOT_FOUND', {
         message: 'no certificate is uploaded',
-        hint: 'To delete an ACME certificate, run "quorate certificate acme delete".',
+        hint: 'To delete an ACME certificate, run "quorate cluster certificate delete --acme".',
       });
     },
   };

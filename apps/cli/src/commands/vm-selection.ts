@@ -1,0 +1,133 @@
+/** Lets a command for one VM take several names or a label selector. */
+import { ListVmsOutputSchema, vmKind } from '@quorate/core/api/vms';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
+import { Argument, type Command } from 'commander';
+import { formatErrorJson, formatErrorText } from '../print-error';
+import type { Session } from '../session';
+import { count } from '../view/format';
+import { type CommandFactory, confirm, ExitStatus } from './command';
+import { MAX_PAGE_SIZE } from './paging';
+import { getResource } from './resource-requests';
+
+export const VM_SELECTOR_OPTION = [
+  '-l, --selector <selector>',
+  'select the VMs whose labels match, such as env=test, instead of naming them',
+] as const;
+
+type Selection = { readonly names: readonly string[]; readonly selector?: string | undefined };
+type SelectionOptions = Partial<Record<'yes' | 'force' | 'local', boolean>> & { readonly selector?: string };
+
+type Behavior = {
+  /** Splits the arguments into the names of VMs and the command's other arguments. Default: all are names. */
+  readonly countNames?: (args: readonly string[], hasSelector: boolean) => number;
+  /** Handles one VM at a time. A command that can prompt requires this. */
+  readonly isSequential?: boolean;
+  /** Asks once for all VMs whether to delete them. */
+  readonly isDeletion?: boolean;
+};
+
+const MAX_CONCURRENT_VMS = 8;
+
+/** For a command whose first argument is one VM, and is omitted if a selector is specified. */
+export const ONE_NAME_OR_SELECTOR: Behavior = { countNames: (_args, hasSelector) => (hasSelector ? 0 : 1) };
+
+/**
+ * Returns the names of the selected VMs, without duplicates. Named VMs are not looked up.
+ * @throws AppError `INVALID_INPUT` unless there are either names or a selector, or `NOT_FOUND` if no VM matches.
+ */
+export const selectVms = async (session: Session, { names, selector }: Selection): Promise<readonly string[]> => {
+  // An empty selector, such as an unset shell variable, would match every VM.
+  if (names.length > 0 === (selector !== undefined) || selector?.trim() === '')
+    throw new AppError('INVALID_INPUT', {
+      message: 'specify either the names of VMs or --selector',
+      hint: 'Run "quorate vm list -o wide" to list the VMs with their labels.',
+    });
+  if (selector === undefined) return [...new Set(names)];
+  const client = await session.connect();
+  const matches: string[] = [];
+  for (let cursor: string | null | undefined; cursor !== null; ) {
+    const input = { selector, cursor, limit: MAX_PAGE_SIZE };
+    const page = await client.request(ListVmsOutputSchema, (api, call) => api.vms.list.query(input, call));
+    matches.push(...page.items.map(({ metadata }) => metadata.fullName));
+    cursor = page.nextCursor;
+  }
+  if (matches.length > 0) return matches;
+  throw new AppError('NOT_FOUND', {
+    message: `no VM matches the selector ${JSON.stringify(selector)}`,
+    hint: 'Run "quorate vm list -o wide" to list the VMs with their labels.',
+  });
+};
+
+/** Runs a command, whose first argument is a VM, for each selected VM. */
+export const forEachVm =
+  (createCommand: CommandFactory, behavior: Behavior = {}): CommandFactory =>
+  (run) => {
+    const command: Command = createCommand((handler) =>
+      run(async (session, { selector, ...options }: SelectionOptions, args) => {
+        const { named, rest } = splitArguments(command, args, behavior.countNames?.(args, selector !== undefined));
+        const names = await selectVms(session, { names: named, selector });
+        const runFor = (vmSession: Session, name: string, extra: object = {}) =>
+          handler(vmSession, { ...options, ...extra } as Parameters<typeof handler>[1], [name, ...rest]);
+        if (selector === undefined && names.length === 1) return runFor(session, names[0] ?? '');
+        if (!options.local) await requireVms(session, named);
+        if (behavior.isDeletion && !options.yes && !options.force) await confirmDeletion(session, names);
+        await runAll(session, names, {
+          concurrency: behavior.isSequential ? 1 : MAX_CONCURRENT_VMS,
+          runFor: (vmSession, name) => runFor(vmSession, name, behavior.isDeletion ? { yes: true } : {}),
+        });
+      }),
+    );
+    const [, ...others] = command.registeredArguments;
+    const first =
+      others.length === 0 ? new Argument('[vm...]', 'names of the VMs') : new Argument('[vm]', 'name of the VM');
+    return Object.assign(command, { registeredArguments: [first, ...others] }).option(...VM_SELECTOR_OPTION);
+  };
+
+const splitArguments = ({ registeredArguments }: Command, args: readonly string[], nameCount = args.length) => {
+  const rest = args.slice(nameCount);
+  if (rest.length >= registeredArguments.length && !registeredArguments.at(-1)?.variadic)
+    throw new AppError('INVALID_INPUT', { message: 'specify either the name of a VM or --selector' });
+  return { named: args.slice(0, nameCount), rest };
+};
+
+/** A mistyped name must not leave a change half done. */
+const requireVms = async (session: Session, names: readonly string[]): Promise<void> => {
+  for (const name of names) await getResource(session, vmKind, name);
+};
+
+const confirmDeletion = (session: Session, names: readonly string[]): Promise<void> =>
+  confirm(session, {
+    expected: count(names.length, 'VM'),
+    operation: `deleting ${names.join(', ')}`,
+    action: `permanently delete ${names.join(', ')}, including disks and snapshots`,
+    pastParticiple: 'deleted',
+  });
+
+type Work = { readonly concurrency: number; readonly runFor: (session: Session, name: string) => Promise<void> };
+
+/** Continues after a failure, and finally exits with the status of the first one. */
+const runAll = async (session: Session, names: readonly string[], { concurrency, runFor }: Work): Promise<void> => {
+  const { terminal, isJson, signal } = session;
+  const failures: { readonly name: string; readonly status: number }[] = [];
+  const queue = names.values();
+  const work = async (): Promise<void> => {
+    for (const name of queue) {
+      const err = (text: string) => terminal.err(isJson ? text : text.replaceAll(/^(?=.)/gm, `${name}: `));
+      try {
+        await runFor({ ...session, terminal: { ...terminal, err, canRedraw: false } }, name);
+      } catch (thrown) {
+        signal.throwIfAborted();
+        const error = toAppError(thrown);
+        failures.push({ name, status: getErrorDefinition(error.code).exit });
+        err(isJson ? formatErrorJson(error) : formatErrorText(error));
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: concurrency }, work));
+  const [first] = failures;
+  if (first === undefined) return;
+  const failed = failures.map(({ name }) => name).join(', ');
+  if (!isJson) terminal.err(`Failed for ${failures.length} of ${count(names.length, 'VM')}: ${failed}\n`);
+  throw new ExitStatus(first.status);
+};
