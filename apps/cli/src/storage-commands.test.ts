@@ -1,8 +1,6 @@
 // Tests `quorate storage` against the daemon's admin socket with fake services.
 
 import { EnableStorageInputSchema, StoragePlanSchema } from '@quorate/core/api/storage';
-import type { Task } from '@quorate/core/api/tasks';
-import { AppError } from '@quorate/core/errors/app-error';
 import { StorageStatusSchema } from '@quorate/core/storage/schemas';
 import { fakeReplicatedStorage } from '@quorate/daemon/api/testing/fake-replicated-storage';
 import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
@@ -13,7 +11,6 @@ import { useFakeDaemon } from './testing/fake-daemon';
 import type { CommandOptions } from './testing/run-command';
 
 type Storage = ReturnType<typeof fakeReplicatedStorage>;
-type Vms = ReturnType<typeof fakeVms>;
 
 const daemon = useFakeDaemon();
 const FINGERPRINT = 'b'.repeat(32);
@@ -71,7 +68,7 @@ describe('quorate storage enable', () => {
     expect(err.split('will be erased:')[1]?.match(/quorate-\d:\S+/g)).toEqual(
       DISKS.map(({ host, id }) => `${host}:${id}`),
     );
-    expect(out).toMatch(/Health +healthy.*recovery-kit create.*storage move-vms/s);
+    expect(out).toMatch(/Health +healthy.*recovery-kit create.*vm protect/s);
   });
 
   it.each([
@@ -270,59 +267,6 @@ describe('changes of disks and hosts', () => {
     expect(await run('release-reserve')).toMatchObject({ capacity: { isReserveReleased: true } });
     expect(await run('restore-reserve')).toMatchObject({ capacity: { isReserveReleased: false } });
     expect(await run('acknowledge')).toMatchObject({ release: { isAcknowledged: true } });
-  });
-});
-
-describe('quorate storage move-vms', () => {
-  /** db1 has a snapshot, logs can be live-migrated, old is stopped, and web1 has pending changes. */
-  const serveVms = async () => {
-    const fake = fakeVms(true);
-    const planMigration: Vms['planMigration'] = async (input, signal) => {
-      if (input.name === 'db1') throw new AppError('VM_STATE', { message: 'snapshots cannot be copied' });
-      return fake.planMigration(input, signal);
-    };
-    const vms = { ...fake, planMigration };
-    await serveEnabled({ vms });
-    await quorate('vm set web1 --cpus 2 --no-wait');
-    return async () =>
-      JSON.parse((await quorate('task list --json')).out).items.find(({ kind }: Task) => kind === 'storage.move-vms')
-        ?.result.vms ?? [];
-  };
-
-  it('shows a plan for each VM, and does not take --yes as consent to downtime', async () => {
-    const listMoved = await serveVms();
-    const { out } = await quorate('storage move-vms --dry-run');
-    expect(out).toMatch(/db1 +stay .*\nlogs +live .*\nold +offline .*\nweb1 +restart .*\n\ndb1 \(stay\): snapshots/);
-    expect((await quorate('storage move-vms')).err).toContain('again with --allow-downtime');
-    expect((await quorate('storage move-vms --yes')).err).toContain('DOWNTIME_NOT_ALLOWED');
-    expect(await listMoved()).toEqual([]);
-  });
-
-  it('names the VMs that remain, and moves a VM once its downtime is accepted', async () => {
-    const listMoved = await serveVms();
-    expect(await quorate('storage move-vms --live-only --yes')).toMatchObject({
-      status: 65,
-      out: expect.stringContaining('Add --ha to enable it'),
-      err: expect.stringMatching(/were not moved: db1 \(snapshots.*web1 \(it requires a restart/),
-    });
-    expect(await listMoved()).toEqual([
-      { name: 'logs', enablesHa: false },
-      { name: 'old', enablesHa: false },
-    ]);
-    expect(await quorate('storage move-vms web1', { answer: 'replicated' })).toMatchObject({
-      status: 0,
-      questions: [expect.stringContaining('move 1 VM to this pool, with downtime for 1 VM')],
-    });
-    expect(await listMoved()).toMatchObject([{ name: 'web1', acceptedDowntime: 'restart' }]);
-  });
-
-  it('enables HA only on request', async () => {
-    const listMoved = await serveVms();
-    expect((await quorate('storage move-vms old --dry-run')).out).toMatch(/old +offline .* stays off/);
-    const { status, out } = await quorate('storage move-vms logs old --ha --yes');
-    expect(status).toBe(0);
-    expect(out).toMatch(/logs +live .* will be enabled\nold +offline .* will be enabled\n/);
-    expect(await listMoved()).toMatchObject([{ enablesHa: true }, { enablesHa: true }]);
   });
 });
 

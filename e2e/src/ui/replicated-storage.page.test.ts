@@ -138,7 +138,7 @@ test.describe('replicated storage', () => {
     await resume();
   });
 
-  test('ends with a new recovery kit and a plan for each existing VM', async ({ page, replica }) => {
+  test('ends with a new recovery kit and an offer to protect the existing VMs', async ({ page, replica }) => {
     Object.assign(task, { state: 'succeeded', endedAt: new Date().toISOString() });
     storage.setStatus({ state: 'enabled' });
     await resetAndGoTo(page, '/storage');
@@ -151,20 +151,7 @@ test.describe('replicated storage', () => {
     await getButton(page, 'Create and download').click();
     await getButton(page, 'Done').click();
     await expect(getSection(page)).not.toContainText('Save the recovery kit again');
-
-    await page.getByRole('button', { name: 'Migrate existing VMs…' }).click();
-    await page.getByRole('checkbox', { name: 'Select all 4 listed' }).check();
-    await page.getByRole('checkbox', { name: /^old/ }).uncheck();
-    await getButton(page, 'Show plan').click();
-    await expect(getDialog(page)).toContainText('VM web1 is live-migrated.');
-    await expect(getDialog(page)).toContainText('logs: A backup is running.');
-    await expect(getButton(page, 'Migrate 2 VMs')).toBeDisabled();
-    await expectAccessibleAndResponsive(page, 'replicated-migrate');
-    await typeConfirmation(page, 'accept downtime');
-    const sent = page.waitForRequest(/tasks\.start/);
-    await getButton(page, 'Migrate 2 VMs').click();
-    const vms = expect.arrayContaining([{ name: 'db1', acceptedDowntime: 'restart' }, { name: 'web1' }]);
-    expect((await sent).postDataJSON()).toEqual({ kind: 'storage.move-vms', input: { pool: 'replicated', vms } });
+    await expect(page.getByRole('button', { name: 'Protect existing VMs…' })).toBeEnabled();
   });
 
   test('shows what is at risk, and never an outdated health', async ({ page }) => {

@@ -36,7 +36,7 @@ const NEXT_STEPS = [
   '',
   'Next steps:',
   '  1. Save the recovery kit again:  quorate cluster recovery-kit create --to FILE',
-  '  2. Move existing VMs to it:      quorate storage move-vms',
+  '  2. Protect existing VMs with it: quorate vm protect --all',
 ];
 
 const withDiskOptions = (command: Command): Command =>

@@ -15,7 +15,6 @@ import { formatLines, formatStorageStatus } from '../view/storage';
 import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
 import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
 import { addDiskCommand, enableCommand, replaceDiskCommand } from './storage-add-disks';
-import { moveVmsCommand } from './storage-move-vms';
 import {
   DISK_ARGUMENT,
   findDisk,
@@ -209,7 +208,6 @@ const acknowledgeCommand: CommandFactory = (run) =>
 export const replicatedStorageCommands: readonly CommandFactory[] = [
   statusCommand,
   withForms(enableCommand, [attachCommand]),
-  moveVmsCommand,
   addDiskCommand,
   replaceDiskCommand,
   withForms(removeDiskCommand, [keepDiskCommand]),

@@ -40,6 +40,7 @@ import { vmMigrateCommand } from './vm-migrate';
 import { vmMoveCommand, vmRenameCommand } from './vm-move';
 import { vmNicCommand } from './vm-nic';
 import { POWER_COMMANDS } from './vm-power';
+import { vmProtectCommand } from './vm-protect';
 import { forEachVm, ONE_NAME_OR_SELECTOR } from './vm-selection';
 import { vmSnapshotCommand } from './vm-snapshot';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, YES_OPTION } from './vm-task';
@@ -213,6 +214,7 @@ export const vmCommand = defineResourceCommand(vmKind, {
     logsCommand,
     portForwardCommand,
     resizeCommand,
+    vmProtectCommand,
     forEachVm(vmMigrateCommand, { ...ONE_NAME_OR_SELECTOR, isSequential: true }),
     cloneCommand,
     vmRenameCommand,

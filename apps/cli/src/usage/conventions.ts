@@ -35,7 +35,7 @@ export const ALL_PROJECTS_OPTION = [
 ] as const;
 
 /** The commands that get `--all-projects`, other than the `list` commands that are derived from a kind. */
-const PROJECT_LISTS = ['export', 'status', 'vm list', 'backup list', 'job list', 'cluster events', 'storage move-vms'];
+const PROJECT_LISTS = ['export', 'status', 'vm list', 'backup list', 'job list', 'cluster events', 'vm protect'];
 
 /** Adds the standard aliases and short options to a complete command tree. */
 export const applyConventions = (program: Command): void => {

@@ -24,8 +24,8 @@ const VERBS: Readonly<Record<Impact, string>> = {
   'read-only': `browse check completion debug-bundle diff download events explain export get history list logs show simulate
     status verify wait`,
   changes: `accept acme add adopt attach clone console copy create enable enqueue fetch grant import label login logout mute
-    password port-forward protect prune put rename resize resume retry run scan set ssh start test unset upload use`,
-  interrupts: `2fa cancel connect-lan database detach drain ha leader maintenance migrate move move-vms pause rebalance reboot rejoin
+    password port-forward prune put rename resize resume retry run scan set ssh start test unset upload use`,
+  interrupts: `2fa cancel connect-lan database detach drain ha leader maintenance migrate move pause protect rebalance reboot rejoin
     repair reset-password restart rotate shutdown stop take-over unlink update upgrade`,
   forces: `confirm-off`,
   destroys: `add-disk apply create-pool delete delete-pool discard rebuild remove remove-disk remove-host replace replace-disk

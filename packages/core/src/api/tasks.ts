@@ -1,7 +1,5 @@
 /** The API of the task log, which lists long operations, cluster restores, and the jobs and changes of VMs. */
 import { z } from 'zod';
-import { DowntimeSchema } from '../vms/downtime';
-import { ComputeNameSchema, FullNameSchema } from '../vms/vm';
 
 /**
  * The rows of the exclusion table (`../tasks/exclusion.ts`):
@@ -9,11 +7,12 @@ import { ComputeNameSchema, FullNameSchema } from '../vms/vm';
  * - `hosts`: changes a host, or makes a replica unavailable for a while
  * - `keys`: changes the cluster key
  * - `vms`: moves VMs
+ * - `project`: sends only requests that a developer of a project may send
  * - `replacement`: replaces a dead host
  * - `shutdown`: shuts the cluster down, and starts its VMs again
  * - `restore`: replaces the cluster's data while the cluster is online
  */
-export const OperationGroupSchema = z.enum(['hosts', 'keys', 'vms', 'replacement', 'shutdown', 'restore']);
+export const OperationGroupSchema = z.enum(['hosts', 'keys', 'vms', 'project', 'replacement', 'shutdown', 'restore']);
 export type OperationGroup = z.infer<typeof OperationGroupSchema>;
 
 export const TaskStateSchema = z
@@ -24,7 +23,7 @@ export const TaskStateSchema = z
 export type TaskState = z.infer<typeof TaskStateSchema>;
 
 export const TaskSubjectSchema = z.object({
-  type: z.enum(['vm', 'image', 'pool', 'policy', 'replica', 'host']),
+  type: z.enum(['vm', 'image', 'pool', 'policy', 'replica', 'host', 'project']),
   name: z.string(),
 });
 export type TaskSubject = z.infer<typeof TaskSubjectSchema>;
@@ -77,10 +76,7 @@ export const NamedTaskSchema = z.strictObject({
 export const NamedOperationSchema = z.strictObject({ id: z.string().regex(/^[0-9a-f]{16}$/) });
 
 export const StartOperationInputSchema = z.strictObject({
-  kind: z
-    .string()
-    .max(64)
-    .describe('`cluster-key.rotate` or `storage.move-vms`. The other kinds have their own routes.'),
+  kind: z.string().max(64).describe('`cluster-key.rotate`. The other kinds have their own routes.'),
   input: z.record(z.string(), z.unknown()).default({}).describe('The parameters of that kind.'),
 });
 export type StartOperationInput = z.output<typeof StartOperationInputSchema>;
@@ -89,23 +85,6 @@ export const ResumeOperationInputSchema = NamedOperationSchema.extend({
   allowDowntime: z.boolean().default(false).describe('Also accept the downtime that the operation requires now.'),
 });
 export type ResumeOperationInput = z.output<typeof ResumeOperationInputSchema>;
-
-/** The input of the operation `storage.move-vms`. */
-export const MoveVmsInputSchema = z.strictObject({
-  pool: ComputeNameSchema,
-  vms: z
-    .array(
-      z.strictObject({
-        name: FullNameSchema,
-        acceptedDowntime: DowntimeSchema.optional(),
-        enablesHa: z.boolean().optional(),
-      }),
-    )
-    .min(1)
-    .max(2_000),
-  bytesPerSecond: z.int().min(1_048_576).optional(),
-});
-export type MoveVmsInput = z.output<typeof MoveVmsInputSchema>;
 
 /** The values of a task that has no steps and cannot be changed. */
 export const TASK_DEFAULTS = {

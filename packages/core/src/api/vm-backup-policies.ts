@@ -9,6 +9,7 @@ import { FullNameSchema } from '../vms/vm';
 import { defineKind, type ResourceOf, SelectorSchema } from './resources';
 import { VmBackupDestinationSchema, VmBackupRetentionSchema } from './vm-backups';
 
+export const DEFAULT_POLICY_CRON = '0 3 * * *';
 export const DEFAULT_POLICY_RETENTION = { newest: 3, hourly: 0, daily: 7, weekly: 4, monthly: 0 };
 
 export const VmBackupPolicySpecSchema = z.object({

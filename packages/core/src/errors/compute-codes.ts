@@ -170,7 +170,7 @@ export const computeErrors = {
   },
   LIBGUESTFS_MISSING: {
     ...conflict,
-    remedy: 'Run "sudo apt-get install --no-install-recommends libguestfs0" on the VM host or on a trusted node.',
+    remedy: 'Run "sudo apt-get install --no-install-recommends libguestfs0" on one of these hosts.',
   },
   IMPORT_NOT_CONFIRMED: {
     ...conflict,

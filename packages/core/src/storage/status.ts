@@ -244,7 +244,7 @@ const rateHealth = (state: CephState, facts: ReplicatedStorageFacts): StorageSta
   return data.clean < data.placementGroups ? 'rebalancing' : 'healthy';
 };
 
-const describeCapacity = ({ osds, pool, ratios }: CephState): NonNullable<StorageStatus['capacity']> => {
+export const describeCapacity = ({ osds, pool, ratios }: CephState): NonNullable<StorageStatus['capacity']> => {
   const disks = osds
     .filter(({ hasStarted, isIn, isRemoving, sizeBytes }) => hasStarted && isIn && !isRemoving && sizeBytes > 0)
     .map(({ host, sizeBytes }) => ({ host: host ?? UNKNOWN, sizeBytes }));

@@ -6,6 +6,8 @@ const EXCLUDED_GROUPS: Readonly<Record<OperationGroup, readonly OperationGroup[]
   hosts: ['hosts', 'shutdown', 'restore'],
   keys: ['keys', 'restore'],
   vms: ['shutdown', 'restore'],
+  // A member can start such an operation, and must not be able to block an administrator with it.
+  project: [],
   // The dead host can be the reason why an operation of the group `hosts` has not ended.
   replacement: ['restore'],
   shutdown: ['hosts', 'vms', 'shutdown', 'restore'],

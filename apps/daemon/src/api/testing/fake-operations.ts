@@ -39,6 +39,7 @@ export const fakeOperations = (): ApiServices['operations'] & { readonly add: Ad
   };
   return {
     add,
+    findProject: async () => null,
     list: async () => tasks,
     start: async ({ kind, input }) => add({ kind, title: `Operation ${kind}`, result: input }),
     cancel: async (id) => end(id, 'canceled'),

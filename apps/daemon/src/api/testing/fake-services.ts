@@ -244,6 +244,7 @@ export const fakeServices = (overrides: Partial<Omit<ApiServices, 'operations'>>
   const operations = fakeOperations();
   return {
     operations,
+    vmProtection: {} as ApiServices['vmProtection'],
     calls,
     publish: (status) => listeners.forEach((listener) => void listener(status)),
     watchers: () => listeners.size,

@@ -19,7 +19,7 @@ const NEUTRAL_FIELDS = [
   ...['confirm', 'cursor', 'description', 'lastEventId', 'resourceVersion', 'search', 'sha256', 'sha512', 'wait'],
   // These IDs are only compared with that of the named VM.
   ...['expectedId', 'replaces'],
-  ...['schedule.cron', 'schedule.zone', 'labels.*'],
+  ...['schedule.cron', 'schedule.zone', 'labels.*', 'vms.protect.zone'],
   // Time ranges.
   ...['history.vm.span', 'history.vm.until'],
   // Sizes.
@@ -34,6 +34,7 @@ const NEUTRAL_FIELDS = [
   'devices.name',
   // These are evaluated within one VM or one project.
   ...['snapshot', 'selector', 'requiredAntiAffinity', 'preferredAntiAffinity', 'peer.name'],
+  ...['vms.planProtection.policy', 'vms.protect.policy', 'vms.protect.confirmed.name'],
   // Paths in the file systems of the named backup.
   ...['vmBackups.browse.path', 'vmBackups.download.path'],
   // The caller's own keys, and settings for the guest.

@@ -46,7 +46,12 @@ export const tasksRouter = t.router({
     .mutation(({ ctx, input, signal }) => ctx.services.operations.start(input, toMutationContext(ctx, signal))),
 
   cancel: operatorProcedure
-    .meta({ rest: { ...post, path: '/v1/operations/{id}/cancel', summary: 'Cancel a long operation' } })
+    .meta({
+      project: {
+        findOwner: ({ input, services, signal }) => services.operations.findProject(String(input.id), signal),
+      },
+      rest: { ...post, path: '/v1/operations/{id}/cancel', summary: 'Cancel a long operation' },
+    })
     .input(NamedOperationSchema)
     .output(TaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.operations.cancel(input.id, toMutationContext(ctx, signal))),

@@ -10,6 +10,7 @@ import { canReadKind, type JobCaller, type JobOwnership, requireCancelJob } from
 import { JobIdSchema } from '@quorate/core/jobs/job-id-schema';
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import { isTaskKind } from '@quorate/core/tasks/task-jobs';
+import { createOwnerLookup } from '../../platform/rpc/project-access';
 import { includesOwner } from '../../platform/rpc/project-scope';
 import type { ApiServices } from '../../platform/rpc/services';
 import { createJobOwnerLookup, type JobContext, requireReadJobs } from '../jobs/queue/job-permissions';
@@ -32,8 +33,12 @@ const listLocalTasks = async (ctx: TaskContext, signal: AbortSignal): Promise<Ta
   return [restore && describeRestore(restore, actor), reclaim].filter((task) => task !== null);
 };
 
-const listOperations = ({ actor, services }: TaskContext, signal: AbortSignal): Promise<Task[]> =>
-  canViewAllProjects(actor) ? services.operations.list(actor, signal) : Promise.resolve([]);
+const listOperations = async (ctx: TaskContext, signal: AbortSignal): Promise<Task[]> => {
+  const { actor, projects, services } = ctx;
+  if (canViewAllProjects(actor)) return services.operations.list(actor, signal);
+  const getOwner = await createOwnerLookup(ctx, signal);
+  return services.operations.list(actor, signal, (project, atMs) => includesOwner(projects, getOwner(project, atMs)));
+};
 
 const listJobs = async (ctx: TaskContext, withSucceeded: boolean, signal: AbortSignal): Promise<TaskList> => {
   const { actor, projects, services } = ctx;

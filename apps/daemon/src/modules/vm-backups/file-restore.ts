@@ -60,8 +60,7 @@ const MAX_IDLE_MS = 15 * 60_000;
 /** Trusted nodes come first, and then the nodes with direct access. The sessions are spread over equal nodes. */
 const listNodes = async (deps: BackupsDeps, record: StoredVmBackup, { directNodes }: OpenRepository) => {
   const { nodes: ready } = await listReaderNodes(deps, record, deps.signal);
-  const problems = ready.map((node) => findMissingCapabilities(node, ['libguestfs']));
-  const capable = ready.filter((_, index) => problems[index] === null);
+  const capable = ready.filter((node) => findMissingCapabilities(node, ['libguestfs']) === null);
   if (ready.length === 0)
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: 'file restore requires a ready node with QEMU that is trusted or has the VM',
@@ -69,7 +68,7 @@ const listNodes = async (deps: BackupsDeps, record: StoredVmBackup, { directNode
     });
   if (capable.length === 0)
     throw new AppError('LIBGUESTFS_MISSING', {
-      message: `neither the VM's node nor a trusted node can read the files in a backup: ${problems[0]}`,
+      message: `file restore requires libguestfs, which is not installed on ${ready.map(({ name }) => name).join(', ')}`,
     });
   return capable
     .map((node) => ({

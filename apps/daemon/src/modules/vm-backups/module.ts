@@ -44,6 +44,7 @@ export const startVmBackupsModule = (
     backups,
     trustedLinks,
     readCoverage: policies.readCoverage,
+    planBackup: backups.planBackup,
     metricsText: backups.metricsText,
     jobKinds: [policies.kind, ...backups.kinds],
     services: {

@@ -28,6 +28,7 @@ import { deleteBackup, relistBackup, undoBackup } from './maintenance';
 import { renderBackupMetrics } from './metrics';
 import { createNodeQueue } from './node-queue';
 import { findCurrentPassword, runChangePasswordJob } from './passwords';
+import { requireBackupShare, sumSizes } from './pool-share';
 import { onBackupSettled, onVerificationSettled } from './report-outcome';
 import { prepareRepository } from './repositories';
 import { runCheckJob, runPruneJob } from './repository-jobs';
@@ -82,6 +83,16 @@ export const createVmBackupsService = (context: VmBackupsContext, services: VmBa
     checkDestination: async (destination: VmBackupDestination, project: string, signal: AbortSignal): Promise<void> => {
       const place = await chooseLocation(deps, { destination, sourceNode: null, project }, signal);
       await prepareRepository(deps, { project, place }, signal);
+    },
+    /** Returns where a backup would be stored if the VM's disks were in `sourcePools`. Throws like `api.create`. */
+    planBackup: async (
+      request: { readonly vm: VmRecord; readonly destination: VmBackupDestination; readonly sourcePools: string[] },
+      signal: AbortSignal,
+    ) => {
+      const { node, spec } = request.vm;
+      const place = await chooseLocation(deps, { ...request, sourceNode: node, project: spec.project }, signal);
+      await requireBackupShare(deps, { project: spec.project, place, bytes: sumSizes(spec.disks) }, signal);
+      return place;
     },
     /**
      * Checks a job or a schedule that runs later. Other problems of the destination are left to the job, because they

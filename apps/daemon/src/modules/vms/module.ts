@@ -11,7 +11,7 @@ import type { VmBackupsModule } from '../vm-backups/module';
 import { createConsolesService } from './consoles/service';
 import { startReconnectWait } from './ha/reconnect-wait';
 import { startHaSuspensionService } from './ha-suspension/service';
-import { registerMoveToPool } from './migration/move-to-pool';
+import { createProtectionService } from './protection/service';
 import { createSafetyService } from './safety/service';
 import { startVmsService } from './service';
 import { createSshKeysService } from './ssh-keys/service';
@@ -37,7 +37,7 @@ export const startVmsModule = (
 ) => {
   const { links } = nodes;
   const sshKeys = createSshKeysService(context);
-  const { vms, kinds, metricsText, predictFailovers, ...forHigherModules } = startVmsService(context, {
+  const { vms, deps, kinds, metricsText, predictFailovers, ...forHigherModules } = startVmsService(context, {
     parsing,
     sshKeys,
     links,
@@ -59,7 +59,6 @@ export const startVmsModule = (
     listCachedNodes: nodes.lastOrAll,
     publishProblems,
   });
-  registerMoveToPool({ ...context, queue: jobs.queue, vms });
   return {
     ...forHigherModules,
     listHostedVms: async (host: string, signal: AbortSignal) =>
@@ -71,6 +70,10 @@ export const startVmsModule = (
       ha: ha.operations,
       safety: createSafetyService({ predictFailovers, readCoverage: vmBackups.readCoverage }),
       sshKeys,
+      vmProtection: createProtectionService(
+        { ...deps, readCoverage: vmBackups.readCoverage, planBackup: vmBackups.planBackup },
+        { ...vmBackups.services, operations: context.operations, queue: jobs.queue, vms },
+      ),
       vms,
     },
   };

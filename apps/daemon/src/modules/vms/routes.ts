@@ -2,6 +2,7 @@ import { t } from '../../platform/rpc/init';
 import { fileRestoreRouter } from '../vm-backups/file-restore-router';
 import { vmBackupsRouter } from '../vm-backups/router';
 import { haRouter } from './ha-suspension/router';
+import { protectionRouter } from './protection/router';
 import { restoreInPlaceRouter } from './restore/restore-in-place-router';
 import { vmsRouter } from './router';
 import { safetyRouter } from './safety/router';
@@ -9,7 +10,7 @@ import { sshKeysRouter } from './ssh-keys/router';
 
 /** The tRPC routers of the VMs module, by the name under which the API serves them. */
 export const vmsRoutes = {
-  vms: vmsRouter,
+  vms: t.mergeRouters(vmsRouter, protectionRouter),
   // A restore in place changes a VM, so this module completes the router of VM backups.
   vmBackups: t.mergeRouters(vmBackupsRouter, fileRestoreRouter, restoreInPlaceRouter),
   ha: haRouter,

@@ -129,6 +129,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
 
   const handlers = createTaskHandlers(deps, watch, power.start);
   return {
+    deps,
     kinds: createTaskKinds(context, handlers),
     drains: createDrainOperations(deps),
     countUnmanagedVms: (node: string): number => unmanaged.listOn(node).length,

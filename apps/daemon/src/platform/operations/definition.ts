@@ -78,6 +78,8 @@ export type OperationDefinition<Data extends OperationData = OperationData> = {
   readonly group: OperationGroup;
   /** Who may start, cancel and resume the operation. Every viewer with `scope` may read it. */
   readonly access: { readonly role: Role; readonly scope: Scope; readonly requiresUnscopedToken?: true };
+  /** Returns the project whose viewers may also read the operation, and whose developers may cancel it. */
+  getProject?(operation: Operation<Data>): string | null;
   readonly schema: z.ZodType<Data>;
   /** The steps by name, in their usual order. */
   readonly steps: Readonly<Record<string, Step<Data>>>;

@@ -1,5 +1,6 @@
 /** Converts operations to tasks, and decides what a caller may do with them. */
 
+import { canManageProject } from '@quorate/core/access/project-access';
 import { scopeAllows } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { isTaskOpen, TASK_DEFAULTS, type Task } from '@quorate/core/api/tasks';
@@ -11,6 +12,17 @@ import type { OperationRecord } from './store';
 /** Returns what it takes to start, cancel or resume an operation. */
 export const getChangePermission = ({ access: { role, scope, requiresUnscopedToken } }: OperationDefinition) =>
   ({ role, scope: requiresUnscopedToken ? 'unscoped' : scope }) as const;
+
+/** Returns the project of an operation, or null if it belongs to the cluster. */
+export const getOperationProject = (definition: OperationDefinition, record: OperationRecord): string | null =>
+  definition.getProject?.(toOperation(definition, record)) ?? null;
+
+export const mayChangeOperation = (definition: OperationDefinition, record: OperationRecord, caller: JobCaller) => {
+  const { role, scope } = getChangePermission(definition);
+  const project = getOperationProject(definition, record);
+  const hasRole = roleAllows(caller.role, role) || (project !== null && canManageProject(caller, project));
+  return hasRole && scopeAllows(caller.scopes, scope);
+};
 
 export const canCancel = (definition: OperationDefinition, record: OperationRecord): boolean => {
   if (record.state === 'stopped') return true;
@@ -46,8 +58,7 @@ export const describeOperation = (
   caller?: JobCaller,
 ): Task => {
   const { id, kind, group, subject, state, detail, notes, failure, startedBy, endedAtMs } = record;
-  const { role, scope } = getChangePermission(definition);
-  const mayChange = caller === undefined || (roleAllows(caller.role, role) && scopeAllows(caller.scopes, scope));
+  const mayChange = caller === undefined || mayChangeOperation(definition, record, caller);
   const { steps = listUsualSteps(definition), ...overrides } =
     definition.describe?.(toOperation(definition, record)) ?? {};
   return {

@@ -18,7 +18,14 @@ import {
   type Progress,
   toOperation,
 } from './definition';
-import { canCancel, canResume, describeOperation, getChangePermission } from './describe';
+import {
+  canCancel,
+  canResume,
+  describeOperation,
+  getChangePermission,
+  getOperationProject,
+  mayChangeOperation,
+} from './describe';
 import { createObstacleError, type StartDeps, type StartRequest, startOperation } from './start';
 import { createOperationStore, type OperationRecord } from './store';
 import { enterStep, enterUndo, withProgress } from './transitions';
@@ -143,17 +150,31 @@ const createApi = (deps: Deps) => {
   const { clock, definitions, store } = deps;
   const authorize = async (id: string, { actor, audit, signal }: Caller) => {
     const { record, definition } = await requireOperation(deps, id, signal);
-    requirePermission(actor, getChangePermission(definition), `the operation ${record.kind}`);
-    audit.change({ target: record.title });
+    if (!mayChangeOperation(definition, record, actor))
+      requirePermission(actor, getChangePermission(definition), `the operation ${record.kind}`);
+    const project = getOperationProject(definition, record);
+    audit.change({ target: record.title, ...(project !== null && { subject: { id, project } }) });
     return { definition, id, signal };
   };
   return {
-    /** Lists the open and the recent operations that the caller may read, newest first. */
-    list: async (caller: JobCaller, signal: AbortSignal): Promise<Task[]> =>
+    /** Returns the project of an operation, or null if it belongs to the cluster or does not exist. */
+    findProject: async (id: string, signal: AbortSignal): Promise<string | null> => {
+      const record = (await store.list(signal)).find((candidate) => candidate.id === id);
+      const definition = record && definitions.get(record.kind);
+      return record && definition ? getOperationProject(definition, record) : null;
+    },
+    /** Lists the open and the recent operations that the caller's scopes and `includes` admit, newest first. */
+    list: async (
+      caller: JobCaller,
+      signal: AbortSignal,
+      includes: (project: string | null, startedAtMs: number) => boolean = () => true,
+    ): Promise<Task[]> =>
       (await store.list(signal)).flatMap((record) => {
         const definition = definitions.get(record.kind);
         const isVisible = definition !== undefined && scopeAllows(caller.scopes, definition.access.scope);
-        return isVisible ? [describeOperation(definition, record, caller)] : [];
+        return isVisible && includes(getOperationProject(definition, record), record.startedAtMs)
+          ? [describeOperation(definition, record, caller)]
+          : [];
       }),
     /** Starts a kind that declares `request`. Throws `INVALID_INPUT` for any other kind, and like `startOperation`. */
     start: async ({ kind, input }: StartOperationInput, mutation: Caller): Promise<Task> => {

@@ -30,6 +30,8 @@ export type StartRequest = {
   readonly mutation: MutationContext;
   /** Lets the table reject the request before it is prepared. It is also the default subject of the operation. */
   readonly subject?: TaskSubject;
+  /** True if only `prepare` knows the subject. */
+  readonly isSubjectPlanned?: boolean;
   /** Only another operation of the same kind is in the way of an emergency. */
   readonly isEmergency?: boolean;
   /** The ID of an open operation that ends as interrupted when the new one starts. */
@@ -58,6 +60,7 @@ export const startOperation = (
     definition,
     mutation,
     subject,
+    isSubjectPlanned,
     isEmergency,
     replacesId,
   }: StartRequest & { readonly definition: OperationDefinition },
@@ -85,7 +88,7 @@ export const startOperation = (
       const obstacle = others.find((other) => (isEmergency ? other.kind === kind : excludes(contender, other)));
       if (obstacle !== undefined) throw createObstacleError(obstacle);
     };
-    requireFree({ group, subject: subject ?? null });
+    if (!isSubjectPlanned) requireFree({ group, subject: subject ?? null });
     const beginning = await prepare(id);
     const nowMs = clock.now();
     const record: OperationRecord = {

@@ -3,7 +3,7 @@ import { awaitsNodes, onHoldError, type RestoreHold, vmsOnHoldError } from '../r
 import type { Actor } from './actor';
 
 /** Signing in and out, and the mutations that only read. External workers get no job during a hold. */
-const ALWAYS_ALLOWED = /^(session\.|workers\.|(jobs\.wait|manifests\.plan|vms\.checkCloudInit)$)/;
+const ALWAYS_ALLOWED = /^(session\.|workers\.|(jobs\.wait|manifests\.plan|vms\.(checkCloudInit|planProtection))$)/;
 /** The mutations that change VMs, or that delete what a VM without a current record may use. */
 const NEEDS_CURRENT_VMS =
   /^(vms\.(?!console|tunnel)|nodes\.drain|(nodes|pools|images|networks|devices|projects|hostDisks)\.delete)/;

@@ -7,14 +7,14 @@ import type { CephRelease, StorageDisk, StorageStatus } from '@quorate/core/stor
 import { Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { ProtectDialog } from '../../components/protect-dialog';
 import { TextField } from '../../ui/text-field';
 import { DiskWizard } from './disk-wizard';
-import { MigrateVmsDialog } from './migrate-vms-dialog';
 import { refreshStorage } from './storage-queries';
 
 export type HostDisk = StorageDisk & { readonly host: string };
 export type StorageDialogRequest =
-  | { readonly action: 'enable' | 'resume' | 'attach' | 'migrate' }
+  | { readonly action: 'enable' | 'resume' | 'attach' | 'protect' }
   | { readonly action: 'add'; readonly replaces?: HostDisk }
   | { readonly action: 'removeDisk' | 'keepDisk'; readonly disk: HostDisk }
   | { readonly action: 'removeHost'; readonly name: string }
@@ -39,8 +39,8 @@ export const StorageDialog = ({ request, ...props }: StatusProps & { readonly re
       return <ResumeDialog {...props} />;
     case 'attach':
       return <AttachDialog {...props} />;
-    case 'migrate':
-      return <MigrateVmsDialog pool={props.status.pool ?? DEFAULT_STORAGE_POOL} onClose={props.onClose} />;
+    case 'protect':
+      return <ProtectDialog pool={props.status.pool ?? DEFAULT_STORAGE_POOL} onClose={props.onClose} />;
     case 'removeDisk':
       return <RemoveDiskDialog {...request} {...props} />;
     case 'keepDisk':

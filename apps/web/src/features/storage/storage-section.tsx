@@ -3,7 +3,7 @@
 // The "Replicated storage" section of the Storage page, in each state from disabled to enabled.
 
 import type { StorageStatus } from '@quorate/core/storage/schemas';
-import { ArrowRightLeft, DatabaseZap, Plus } from 'lucide-react';
+import { DatabaseZap, Plus, ShieldCheck } from 'lucide-react';
 import { useState } from 'react';
 import { DocumentLink } from '../../components/document-link';
 import { ReadFailure } from '../../components/failure-notice';
@@ -64,7 +64,7 @@ const LoadedSection = ({ status }: { readonly status: StorageStatus }) => {
       <Panel title="Replicated storage" note={note} actions={state === 'enabled' && <EnabledActions {...props} />}>
         <div className="flex flex-col gap-4 wrap-anywhere">
           {task && <StorageTask task={task} status={status} open={setOpenRequest} />}
-          <OperationCards matches={({ kind }) => kind === 'storage.move-vms'} />
+          <OperationCards matches={({ kind }) => kind === 'vm.protect'} />
           {isRunning && !task && state !== 'enabled' && <Skeleton className="h-16" />}
           {state === 'disabled' && !isRunning && <DisabledState {...props} />}
           {state === 'incomplete' && !isRunning && task?.state !== 'succeeded' && <IncompleteState {...props} />}
@@ -149,11 +149,11 @@ const EnabledActions = ({ status: { capacity }, busyReason, open }: StateProps) 
     <>
       <Button
         size="small"
-        icon={ArrowRightLeft}
+        icon={ShieldCheck}
         disabledReason={disabledReason}
-        onClick={() => open({ action: 'migrate' })}
+        onClick={() => open({ action: 'protect' })}
       >
-        Migrate VMs…
+        Protect VMs…
       </Button>
       <Button size="small" icon={Plus} disabledReason={busyReason} onClick={() => open({ action: 'add' })}>
         Add disks…

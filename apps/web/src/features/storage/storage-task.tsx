@@ -55,10 +55,10 @@ export const StorageTask = ({ task, status: { state, pool, health }, open }: Tas
   if (state !== 'enabled' || (health !== 'healthy' && health !== 'rebalancing')) return null;
   return (
     <Notice tone="ok" role="status" title={`The disks were added to storage pool ${pool}`}>
-      <p>Existing VMs stay in their current pools until you migrate them.</p>
+      <p>Existing VMs stay in their current pools until you protect them.</p>
       <div className="mt-1">
-        <Button size="small" disabledReason={disabledReason} onClick={() => open({ action: 'migrate' })}>
-          Migrate existing VMs…
+        <Button size="small" disabledReason={disabledReason} onClick={() => open({ action: 'protect' })}>
+          Protect existing VMs…
         </Button>
       </div>
     </Notice>

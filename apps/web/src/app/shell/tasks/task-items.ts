@@ -33,6 +33,7 @@ const SUBJECT_PATHS = {
   image: () => '/images',
   pool: (name: string) => `/storage?name=${encodeURIComponent(name)}`,
   policy: () => '/vm-backups?tab=policies',
+  project: () => '/vms',
   replica: (name: string) => hostPagePath(name, 'replica'),
   host: (name: string) => hostPagePath(name),
 } as const;
