@@ -80,7 +80,7 @@ const DIALOGS: readonly DialogSpec[] = [
   { name: 'vm-edit', path: '/vms?name=db1&tab=snapshots', button: 'Edit…', expectedText: 'Port forwarding' },
   { name: 'vm-figures', path: '/vms?name=db1', expectedText: "Total for all of the VM's NICs." },
   { name: 'vm-shutdown', path: '/vms?name=db1', button: 'Shut down…', expectedText: 'ACPI shutdown request' },
-  { name: 'vm-backup-policy', path: '/vm-backups?tab=policies&new=1', expectedText: '4 VMs match' },
+  { name: 'vm-backup-policy', path: '/backups?tab=policies&new=1', expectedText: '4 VMs match' },
   { name: 'vm-backup-create', path: '/vms?name=web1&tab=backups', button: 'Back up now…', expectedText: 'Destination' },
   { name: 'vm-import', path: '/vms', button: 'Import VM', expectedText: 'Choose the source' },
   { name: 'vm-save-image', path: '/vms', menu: ['old', 'Save as image…'], expectedText: 'Name of the image' },

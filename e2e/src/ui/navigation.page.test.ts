@@ -81,7 +81,7 @@ test.describe('the structure of the dashboard', { tag: '@extended' }, () => {
     { name: 'replicas', path: '/replicas', text: 'Evict…' },
     { name: 'hosts', path: '/hosts', text: 'KVM' },
     { name: 'storage', path: '/storage', text: 'Yes, but locking does not work' },
-    { name: 'vm-backups', path: '/vm-backups', text: 'Restore…' },
+    { name: 'vm-backups', path: '/backups', text: 'Restore…' },
     { name: 'settings', path: '/settings', text: 'Changed from the default' },
   ]) {
     test(`${name}: fits a desktop and a phone without hiding data or row actions`, async ({ page }) => {

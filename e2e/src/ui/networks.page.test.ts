@@ -128,7 +128,7 @@ test.describe('networking in the dashboard', () => {
   });
 
   test('names the rule that allows a connection, and the group that denies one', async ({ page }) => {
-    await resetAndGoTo(page, '/networks?tab=check&from=web1&to=db1&port=5432');
+    await resetAndGoTo(page, '/networks?check=1&from=web1&to=db1&port=5432');
     await expectText(page, /on port 5432 is allowed.*Rule: tcp:5432 from app=web/);
     await field(page, 'Port').fill('80');
     await field(page, 'Port').press('Enter');
@@ -302,7 +302,7 @@ test.describe('networking in the dashboard', () => {
     for (const label of ['New password', 'Confirm password'])
       await viewerPage.getByLabel(label).fill('seven ferries at midnight');
     await viewerPage.getByRole('button', { name: 'Change password' }).click();
-    await resetAndGoTo(viewerPage, '/networks?tab=check&from=web1&to=db1&port=5432');
+    await resetAndGoTo(viewerPage, '/networks?check=1&from=web1&to=db1&port=5432');
     await viewerPage.getByRole('link', { name: 'db', exact: true }).click();
     await expect(viewerPage.getByRole('button', { name: 'Create security group' })).toBeDisabled();
     await expect(await openAction(viewerPage, 'db', 'Edit…')).toBeDisabled();

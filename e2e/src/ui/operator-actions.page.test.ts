@@ -181,7 +181,7 @@ test.describe('an operator', () => {
     [/^Use a new ID/, { newIdentity: true }],
   ] as const)
     test(`restores a deleted VM with ${JSON.stringify(expected)}`, async ({ page }) => {
-      await resetAndGoTo(page, '/vm-backups');
+      await resetAndGoTo(page, '/backups');
       await page.getByRole('button', { name: /^Restore backup of gone/ }).click();
       await page.getByLabel('Name of the new VM').fill('gone');
       await page.getByRole('checkbox', { name: option }).check();

@@ -10,7 +10,7 @@ test('the status line shows the most important message, and the others on reques
   const pageAction = line.getByRole('link', { name: 'Show VMs without a backup' });
   const takeOver = line.getByRole('button', { name: 'Take over…' });
   const more = line.getByRole('button', { name: '1 more' });
-  await resetAndGoTo(page, '/vm-backups');
+  await resetAndGoTo(page, '/backups');
   await expect(pageAction).toBeVisible();
   await expect(more).toHaveCount(0);
 

@@ -8,7 +8,7 @@ import { test } from './testing/page-fixtures';
 
 test.describe('the files in a VM backup', () => {
   test('are browsed from the list of backups, and downloaded', async ({ page }) => {
-    await resetAndGoTo(page, '/vm-backups');
+    await resetAndGoTo(page, '/backups');
     await page.getByRole('row').nth(1).getByRole('button').last().click();
     await page.getByRole('menuitem', { name: 'Browse files' }).click();
     await expect(page.getByRole('row').filter({ hasText: 'disk1' })).toContainText('encrypted with LUKS');
@@ -25,11 +25,11 @@ test.describe('the files in a VM backup', () => {
   });
 
   test('are loaded one page at a time, and a missing folder is reported', async ({ page }) => {
-    await resetAndGoTo(page, '/vm-backups?files=backup000002&path=/disk0p1/mail');
+    await resetAndGoTo(page, '/backups?files=backup000002&path=/disk0p1/mail');
     await expect(page.getByRole('rowheader')).toHaveCount(100);
     await page.getByRole('button', { name: 'Show more files' }).click();
     await expect(page.getByRole('rowheader')).toHaveCount(200);
-    await resetAndGoTo(page, '/vm-backups?files=backup000002&path=/disk0p1/gone');
+    await resetAndGoTo(page, '/backups?files=backup000002&path=/disk0p1/gone');
     await expect(page.getByText(/does not exist in this backup/)).toBeVisible();
   });
 });

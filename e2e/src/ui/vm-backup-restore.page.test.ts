@@ -57,7 +57,7 @@ test.describe('restores and corrupt VM backups', () => {
   });
 
   test('copies all data before the new VM starts, on request', async ({ page, vmsPage }) => {
-    await resetAndGoTo(page, '/vm-backups');
+    await resetAndGoTo(page, '/backups');
     await page.getByRole('button', { name: /^Restore backup of gone/ }).click();
     await page.getByRole('checkbox', { name: COPY_FIRST }).check();
     await vmsPage.press('Restore');
@@ -66,7 +66,7 @@ test.describe('restores and corrupt VM backups', () => {
   });
 
   test('marks a corrupt backup, and warns before restoring it in place', async ({ page, vmsPage }) => {
-    await resetAndGoTo(page, '/vm-backups');
+    await resetAndGoTo(page, '/backups');
     const row = page.getByRole('row').filter({ hasText: 'The repository has lost data' });
     await expect(row.getByText('corrupt', { exact: true })).toBeVisible();
     await row.getByRole('button', { name: /^Actions for/ }).click();
@@ -80,7 +80,7 @@ test.describe('restores and corrupt VM backups', () => {
   });
 
   test('shows the latest check of each repository, with the report of a failed check', async ({ page }) => {
-    await resetAndGoTo(page, '/vm-backups?tab=repositories');
+    await resetAndGoTo(page, '/backups?tab=destinations');
     const rows = page.getByRole('row');
     await expect(rows.nth(1)).toContainText(/intact.*Daily check/);
     await expect(rows.nth(2)).toContainText(/corrupt.*All data/);

@@ -44,7 +44,7 @@ test.describe('the VM backups page', () => {
   };
 
   test('shows which VMs have no backup or no policy', async ({ page }) => {
-    await resetAndGoTo(page, '/vm-backups');
+    await resetAndGoTo(page, '/backups');
     await expect(page.getByText('3 VMs have no backup')).toBeVisible();
     await page.getByRole('link', { name: 'Show VMs without a backup' }).click();
     await expect(page.getByRole('rowheader')).toHaveText(['db1', 'logs', 'old']);
@@ -56,7 +56,7 @@ test.describe('the VM backups page', () => {
     page,
     vmsPage,
   }) => {
-    await resetAndGoTo(page, '/vm-backups?tab=policies&new=1');
+    await resetAndGoTo(page, '/backups?tab=policies&new=1');
     await page.getByLabel('Name').fill('testing');
     await page.getByLabel('Label selector').fill('env=test');
     await expect(page.getByRole('status', { name: 'Matching VMs' })).toHaveText('1 VM matches: logs');
@@ -104,14 +104,14 @@ test.describe('the VM backups page', () => {
     ['repositories', 'Pool local on quorate-1'],
   ] as const) {
     test(`shows the tab ${tab} accessibly`, { tag: '@extended' }, async ({ page }) => {
-      await resetAndGoTo(page, `/vm-backups?tab=${tab}`);
+      await resetAndGoTo(page, `/backups?tab=${tab}`);
       await expect(page.getByText(text).first()).toBeVisible();
       await expectAccessibleAndResponsive(page, `vm-backups-${tab.replace(/\W/g, '-')}`);
     });
   }
 
   test('pauses, edits, runs and deletes a policy', { tag: '@extended' }, async ({ page, vmsPage }) => {
-    await resetAndGoTo(page, '/vm-backups?tab=policies');
+    await resetAndGoTo(page, '/backups?tab=policies');
     await selectAction(page, 'nightly', 'Pause');
     await expect(getRow(page, 'nightly')).toContainText('paused');
     await vmsPage.press('Edit nightly…');
@@ -133,7 +133,7 @@ test.describe('the VM backups page', () => {
     page,
     vmsPage,
   }) => {
-    await resetAndGoTo(page, '/vm-backups?tab=site');
+    await resetAndGoTo(page, '/recovery');
     await expect(getRow(page, 'web1')).toContainText('missing');
     await vmsPage.press('Restore site…');
     await expect(page.getByRole('alertdialog')).toContainText('will be deleted: old-node');
@@ -144,14 +144,14 @@ test.describe('the VM backups page', () => {
   });
 
   test('copies a backup to a shared pool', { tag: '@extended' }, async ({ page, vmsPage }) => {
-    await selectInFirstRow(page, '/vm-backups', 'Copy…');
+    await selectInFirstRow(page, '/backups', 'Copy…');
     await page.getByLabel('Destination').selectOption('Pool shared (shared)');
     await vmsPage.press('Copy backup');
     await expect.poll(() => lastInput).toEqual({ id: expect.any(String), to: 'node', pool: 'shared' });
   });
 
   test('shows the password of a repository only on request', { tag: '@extended' }, async ({ page, vmsPage }) => {
-    await selectInFirstRow(page, '/vm-backups?tab=repositories', 'Export password…');
+    await selectInFirstRow(page, '/backups?tab=destinations', 'Export password…');
     const label = page.getByRole('dialog').getByText('Password', { exact: true });
     await expect(label).toHaveCount(0);
     await vmsPage.press('Show password');
@@ -159,7 +159,7 @@ test.describe('the VM backups page', () => {
   });
 
   test('changes the password of a repository after a confirmation', { tag: '@extended' }, async ({ page, vmsPage }) => {
-    await selectInFirstRow(page, '/vm-backups?tab=repositories', 'Change password…');
+    await selectInFirstRow(page, '/backups?tab=destinations', 'Change password…');
     await expect(page.getByRole('alertdialog')).toContainText('can keep its master key');
     await vmsPage.press('Change password');
     await expect.poll(() => lastInput).toBe('3fa85f645717');

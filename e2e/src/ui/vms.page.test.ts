@@ -369,7 +369,7 @@ test.describe('the VM and node pages', () => {
           timing: { cron: '5 4 * * *' },
           job: { kind: 'vm.backup', payload: { vm: 'web1', node: 'quorate-1', pool: 'local' } },
         });
-      await showPage(page, '/vm-backups');
+      await showPage(page, '/backups');
       await page.getByRole('button', { name: /^Restore backup of gone/ }).click();
       await expect(page.getByRole('list', { name: 'Matching selectors' })).toContainText('shop (app=web)');
       await vmsPage.press('Restore');

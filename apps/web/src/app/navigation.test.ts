@@ -16,8 +16,8 @@ describe('the navigation', () => {
   });
 
   it('selects the tab of the URL, and the first tab of the path for a tab that the user does not have', () => {
-    expect(findView('admin', '/vm-backups', 'site')?.view.label).toBe('Site recovery');
-    expect(findView('member', '/vm-backups', 'site')?.view.label).toBe('VM backups');
+    expect(findView('admin', '/backups', 'destinations')?.view.label).toBe('Destinations');
+    expect(findView('member', '/backups', 'destinations')?.view.label).toBe('Backups');
     expect(findView('admin', '/recovery')?.entry.label).toBe('Backups');
   });
 });

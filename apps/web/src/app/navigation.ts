@@ -46,13 +46,11 @@ const NETWORKS: NavEntry = {
     projectView('/networks', 'Networks'),
     projectView('/networks?tab=security-groups', 'Security groups'),
     projectView('/networks?tab=load-balancers', 'Load balancers'),
-    projectView('/networks?tab=check', 'Connection check'),
   ],
 };
 const VM_BACKUPS: NavEntry['views'] = [
-  projectView('/vm-backups', 'VM backups'),
-  projectView('/vm-backups?tab=policies', 'Policies'),
-  projectView('/vm-backups?tab=coverage', 'Coverage'),
+  projectView('/backups', 'Backups'),
+  projectView('/backups?tab=policies', 'Policies'),
 ];
 
 /** The groups of entries, from top to bottom. */
@@ -67,10 +65,8 @@ const GROUPS: readonly (readonly NavEntry[])[] = [
       icon: Archive,
       views: [
         ...VM_BACKUPS,
-        { href: '/vm-backups?tab=repositories', label: 'Repositories' },
-        { href: '/backups', label: 'Cluster backups', startsGroup: true },
-        { href: '/recovery', label: 'Disaster recovery', startsGroup: true },
-        { href: '/vm-backups?tab=site', label: 'Site recovery' },
+        { href: '/backups?tab=destinations', label: 'Destinations' },
+        { href: '/recovery', label: 'Recovery' },
       ],
     },
     {

@@ -9,7 +9,6 @@ import type { Role } from '@quorate/core/access/role';
 import {
   Activity,
   Archive,
-  ArchiveRestore,
   BadgeCheck,
   Bell,
   Boxes,
@@ -104,13 +103,6 @@ export const routes: readonly Route[] = [
     page: createLazyComponent(() => import('./networks/networks-route').then((file) => file.NetworksRoute)),
   },
   {
-    path: '/vm-backups',
-    label: 'VM backups',
-    icon: ArchiveRestore,
-    help: 'guides/vm-backups',
-    page: createLazyComponent(() => import('./vm-backups/vm-backups-route').then((file) => file.VmBackupsRoute)),
-  },
-  {
     path: '/replicas',
     label: 'Replicas',
     icon: Boxes,
@@ -126,14 +118,14 @@ export const routes: readonly Route[] = [
   },
   {
     path: '/backups',
-    label: 'Cluster backups',
+    label: 'Backups',
     icon: Archive,
-    help: 'guides/cluster-backups',
+    help: 'guides/vm-backups',
     page: createLazyComponent(() => import('./backups/backups-route').then((file) => file.BackupsRoute)),
   },
   {
     path: '/recovery',
-    label: 'Disaster recovery',
+    label: 'Recovery',
     icon: LifeBuoy,
     help: 'troubleshooting/lost-quorum',
     page: createLazyComponent(() => import('./recovery/recovery-route').then((file) => file.RecoveryRoute)),
@@ -236,7 +228,7 @@ const MEMBER_PAGES: Readonly<Record<string, Partial<Route>>> = {
   '/apply': {},
   '/images': {},
   '/networks': {},
-  '/vm-backups': {},
+  '/backups': {},
   '/jobs': {
     label: 'Tasks',
     help: 'guides/virtual-machines',

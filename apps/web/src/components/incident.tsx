@@ -30,7 +30,7 @@ const NEXT_STEP_PATHS = {
   'show-pool': (pool) => `/storage?name=${encodeURIComponent(pool)}`,
   'show-vm': (vm) => `/vms?name=${encodeURIComponent(vm)}`,
   'show-cluster-backups': () => '/backups',
-  'show-vm-backups': () => '/vm-backups',
+  'show-vm-backups': () => '/backups',
 } as const satisfies Record<Exclude<NextStep['action'], 'show-help'>, (target: string) => string>;
 
 export const incidentPath = ({ id }: Pick<Incident, 'id'>): string => `/incidents?id=${id}`;

@@ -23,7 +23,7 @@ export const securityGroupPath = (name: string): string => `/networks?tab=securi
 
 /** Returns the path of the connection check, with some of its fields filled in. */
 export const connectionCheckPath = (fields: Partial<Record<'from' | 'to' | 'port', string>>): string =>
-  `/networks?${new URLSearchParams({ tab: 'check', ...fields })}`;
+  `/networks?${new URLSearchParams({ check: '1', ...fields })}`;
 
 export const SecurityGroupLink = ({ name }: { readonly name: string }) => (
   <PageLink href={securityGroupPath(name)} className={LINK_CLASSES}>

@@ -130,7 +130,7 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
   {
     form: 'networks/ConnectionCheckPanel',
     prepare: (replica) => createVm(replica, 'client', { nics: [{ network: 'default' }] }),
-    path: '/networks?tab=check',
+    path: '/networks?check=1',
     isInline: true,
     fields: { Source: 'client', Destination: '192.0.2.10', Port: '443' },
     submit: 'Check connection',

@@ -6,7 +6,7 @@ export const describeDestination = ({ to, node, pool }: VmBackupPolicySpec['dest
   if (to === 'object-store') return 'object store (S3)';
   if (node !== undefined) return `pool ${pool ?? 'local'} on ${node}`;
   if (pool !== undefined) return `pool ${pool}`;
-  return to === 'node' ? 'another node' : 'automatic';
+  return to === 'node' ? 'another host' : 'automatic';
 };
 
 /** Returns a phrase such as "last 3, 7 daily, 4 weekly". */

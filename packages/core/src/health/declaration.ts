@@ -36,7 +36,7 @@ export const BUTTONS = {
   networks: { label: 'View networks', href: '/networks' },
   storage: { label: 'View storage', href: '/storage' },
   clusterBackups: { label: 'View cluster backups', href: '/backups' },
-  vmBackups: { label: 'View VM backups', href: '/vm-backups' },
+  vmBackups: { label: 'View VM backups', href: '/backups' },
 } as const;
 
 /** Declares a check that finds its failures in the view. Each failure is reported separately. */

@@ -6,12 +6,12 @@ const EXCLUDED_GROUPS: Readonly<Record<OperationGroup, readonly OperationGroup[]
   hosts: ['hosts', 'shutdown', 'restore'],
   keys: ['keys', 'restore'],
   vms: ['shutdown', 'restore'],
-  // A member can start such an operation, and must not be able to block an administrator with it.
-  project: [],
+  // A member can start such an operation, so it blocks only a restore, which offers to cancel it.
+  project: ['restore'],
   // The dead host can be the reason why an operation of the group `hosts` has not ended.
   replacement: ['restore'],
   shutdown: ['hosts', 'vms', 'shutdown', 'restore'],
-  restore: ['hosts', 'keys', 'vms', 'replacement', 'shutdown', 'restore'],
+  restore: ['hosts', 'keys', 'vms', 'project', 'replacement', 'shutdown', 'restore'],
 };
 
 /** What the table needs to know about an operation. `subject` is the host or pool that it works on. */

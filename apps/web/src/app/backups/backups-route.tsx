@@ -1,50 +1,68 @@
 'use client';
 
-import { Upload } from 'lucide-react';
-import { Help } from '../../components/help';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
-import { BackupsPanel } from '../../features/backups/backups-panel';
-import { TakeSnapshotButton } from '../../features/backups/take-snapshot-button';
+import { ClusterBackupDestinations } from '../../features/backups/backup-destinations-panel';
+import { BackupsPanel, PolicyDialogs } from '../../features/backups/backups-panel';
+import { PolicyPanel } from '../../features/backups/policy-panel';
 import { RestoreArea } from '../../features/restore/restore-area';
-import { navigate } from '../../lib/navigate';
+import { BackupCoveragePanel, MissingBackupsNotice } from '../../features/vms/backups/backup-coverage-panel';
+import { BackupFilesPanel } from '../../features/vms/backups/backup-files-panel';
+import { BackupPoliciesPanel } from '../../features/vms/backups/backup-policies-panel';
+import { BackupRepositoriesPanel } from '../../features/vms/backups/backup-repositories-panel';
+import { VmBackupsPanel } from '../../features/vms/backups/vm-backups-panel';
+import { useIsMember } from '../../lib/project-context';
 import { useQueryParams } from '../../lib/use-query-params';
-import { Button } from '../../ui/button';
 import { AppFrame } from '../app-frame';
 
 const browse = createLazyDialog(() => import('./browse-route').then((file) => file.BrowseRoute));
 
-/** The Cluster backups page. With `?browse=NAME` it shows the contents of one backup. */
+/** The tabs Backups, Policies and Destinations. `?browse=NAME` opens a cluster backup, and `?files=ID` a VM backup. */
 export const BackupsRoute = () => {
   const [query] = useQueryParams();
+  const hasCluster = !useIsMember();
   usePreloadDialogs(browse);
-  return query.get('browse') === null ? <Snapshots /> : <browse.Component />;
+  const id = query.get('files');
+  if (id !== null)
+    return (
+      <AppFrame title="Restore files" isDetail>
+        {() => <BackupFilesPanel id={id} path={query.get('path') ?? '/'} />}
+      </AppFrame>
+    );
+  if (hasCluster && query.has('browse')) return <browse.Component />;
+  return (
+    <AppFrame title="Backups">
+      {() => (
+        <>
+          {hasCluster && <PolicyDialogs />}
+          <BackupsTab tab={query.get('tab')} hasCluster={hasCluster} />
+        </>
+      )}
+    </AppFrame>
+  );
 };
 
-/** The default view, with the restore status and the list of backups. */
-const Snapshots = () => (
-  <AppFrame
-    title="Cluster backups"
-    help={
-      <Help
-        topic="cluster backups"
-        to="guides/cluster-backups"
-        text="Cluster backups contain the configuration of the cluster. They do not contain VM disks."
-      />
-    }
-    actions={({ disabledReasonFor }) => (
+const BackupsTab = ({ tab, hasCluster }: { readonly tab: string | null; readonly hasCluster: boolean }) => {
+  if (tab === 'policies')
+    return (
       <>
-        <Button icon={Upload} disabledReason={disabledReasonFor('admin')} onClick={() => navigate('/backups?import=1')}>
-          Import
-        </Button>
-        <TakeSnapshotButton replica={null} variant="primary" />
+        <BackupPoliciesPanel />
+        {hasCluster && <PolicyPanel />}
+        <BackupCoveragePanel />
       </>
-    )}
-  >
-    {() => (
+    );
+  if (tab === 'destinations' && hasCluster)
+    return (
       <>
-        <RestoreArea />
-        <BackupsPanel />
+        <BackupRepositoriesPanel />
+        <ClusterBackupDestinations />
       </>
-    )}
-  </AppFrame>
-);
+    );
+  return (
+    <>
+      <MissingBackupsNotice />
+      {hasCluster && <RestoreArea />}
+      <VmBackupsPanel vm={null} />
+      {hasCluster && <BackupsPanel />}
+    </>
+  );
+};

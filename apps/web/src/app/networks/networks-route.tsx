@@ -3,17 +3,21 @@
 import { parseFullName } from '@quorate/core/resources/names';
 import { useSearchParams } from 'next/navigation';
 import { ConnectLanButton } from '../../features/hosts/connect-lan';
-import { ConnectionCheckPanel } from '../../features/networks/connection-check-panel';
+import { ConnectionCheckButton } from '../../features/networks/connection-check-dialog';
 import { LoadBalancersPanel } from '../../features/networks/load-balancers-panel';
 import { NetworksPanel } from '../../features/networks/networks-panel';
 import { SecurityGroupsPanel } from '../../features/networks/security-groups-panel';
 import { useFollowProject } from '../../lib/project-context';
 import { AppFrame } from '../app-frame';
 
-const TABS = ['security-groups', 'load-balancers', 'check'] as const;
+const TABS = ['security-groups', 'load-balancers'] as const;
 
-/** The Networks page, with tabs for networks, security groups, load balancers and the connection check. */
-export const NetworksRoute = () => <AppFrame title="Networks">{() => <NetworksPage />}</AppFrame>;
+/** The Networks page, with tabs for networks, security groups and load balancers. */
+export const NetworksRoute = () => (
+  <AppFrame title="Networks" actions={() => <ConnectionCheckButton />}>
+    {() => <NetworksPage />}
+  </AppFrame>
+);
 
 const NetworksPage = () => {
   const params = useSearchParams();
@@ -27,7 +31,6 @@ const NetworksPage = () => {
       {current === null && <NetworksPanel extraActions={<ConnectLanButton />} />}
       {current === 'security-groups' && <SecurityGroupsPanel />}
       {current === 'load-balancers' && <LoadBalancersPanel />}
-      {current === 'check' && <ConnectionCheckPanel />}
     </>
   );
 };

@@ -1,9 +1,19 @@
 'use client';
 
+import { RecoveryKitPanel } from '../../features/recovery/recovery-kit-panel';
 import { RecoveryPanel } from '../../features/recovery/recovery-panel';
+import { SiteRecoveryPanel } from '../../features/vms/backups/site-recovery-panel';
 import { AppFrame } from '../app-frame';
 
-/** The Disaster recovery page, which runs a quorum recovery. The banner for lost quorum links to it. */
+/** The recovery kit, the recovery of a lost quorum, and site recovery. The banner for lost quorum links here. */
 export const RecoveryRoute = () => (
-  <AppFrame title="Disaster recovery">{({ currentUser }) => <RecoveryPanel currentUser={currentUser} />}</AppFrame>
+  <AppFrame title="Recovery">
+    {({ currentUser, status: { quorum } }) => (
+      <>
+        <RecoveryPanel currentUser={currentUser} />
+        {quorum.hasQuorum && <RecoveryKitPanel />}
+        {quorum.hasQuorum && <SiteRecoveryPanel />}
+      </>
+    )}
+  </AppFrame>
 );

@@ -10,8 +10,7 @@ const PROBLEM_DESCRIPTIONS = {
   never: {
     tone: 'warning',
     label: 'Not created',
-    message:
-      'If all replicas are lost, you need the CA key and the cluster key from a recovery kit to restore a backup.',
+    message: 'If all hosts are lost, you need the CA key and the cluster key from a recovery kit to restore a backup.',
   },
   'older-ca': {
     tone: 'critical',

@@ -50,7 +50,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
         sticky
         onClose={onClose}
         title="Recovery kit created"
-        description="Your browser is downloading the kit. Store the file and the passphrase separately, and not on a replica. Anyone who has both can take full control of the cluster."
+        description="Your browser is downloading the kit. Store the file and the passphrase separately, and not on a host. Anyone who has both can take full control of the cluster."
         footer={
           <Button variant="primary" onClick={onClose}>
             Done
@@ -62,7 +62,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
           which cluster the kit belongs to:
         </p>
         <CopyBlock label="Test command" text={`quorated recovery-kit open ${mutation.data.fileName}`} />
-        <p>If all replicas are lost, run this command on a new host:</p>
+        <p>If all hosts are lost, run this command on a new host:</p>
         <CopyBlock
           label="Restore command"
           text={`sudo quorated restore --from BACKUP_FILE --kit ${mutation.data.fileName}`}

@@ -57,7 +57,7 @@ const EnableBackupsButton = () => {
       icon={Power}
       disabledReason={
         isOverriddenEverywhere
-          ? `Backups are disabled in the configuration of every replica (${formatList(sources)}). Enable backups in the configuration.`
+          ? `Backups are disabled in the configuration of every host (${formatList(sources)}). Enable backups in the configuration.`
           : null
       }
     >
@@ -150,7 +150,7 @@ const renderFixAction = (code: BackupCheckCode, replicas: BackupStatus['replicas
       return <TakeSnapshotButton replica={null} variant="primary" size="small" />;
     case 'RECOVERY_KIT_MISSING':
       return (
-        <Button size="small" icon={LifeBuoy} variant="primary" onClick={() => navigate('/certificates?kit=new')}>
+        <Button size="small" icon={LifeBuoy} variant="primary" onClick={() => navigate('/recovery?kit=new')}>
           Create recovery kit
         </Button>
       );

@@ -35,14 +35,14 @@ export const getOffHostMetric = (
 ): BackupMetric => {
   if (newestOffHostAgeMs === null)
     return replicaCount < 2
-      ? { value: 'None', note: 'the cluster has only one replica', tone: undefined }
-      : { value: 'None', note: 'no backup of the current data is verified on two replicas', tone: 'warning' };
+      ? { value: 'None', note: 'the cluster has only one host', tone: undefined }
+      : { value: 'None', note: 'no backup of the current data is verified on two hosts', tone: 'warning' };
   const isLate = targetAgeMs !== null && newestOffHostAgeMs > targetAgeMs;
   return {
     value: `${formatSpan(newestOffHostAgeMs)} old`,
     note: replicas.some(({ offSite }) => offSite)
-      ? 'on two replicas or in the object store'
-      : 'verified on at least two replicas',
+      ? 'on two hosts or in the object store'
+      : 'verified on at least two hosts',
     tone: isLate ? 'warning' : undefined,
   };
 };
@@ -61,7 +61,7 @@ export const getNextRunMetric = ({ replicas }: BackupStatus, nowMs: number): Bac
   const [first] = planned;
   if (first === undefined) {
     return replicas.some(({ enabled }) => enabled)
-      ? { value: 'Not scheduled', note: 'no replica has reported its next backup', tone: 'warning' }
+      ? { value: 'Not scheduled', note: 'no host has reported its next backup', tone: 'warning' }
       : { value: 'Never', note: 'scheduled backups are disabled', tone: 'warning' };
   }
   const nextReplicas = planned.filter(({ atMs }) => atMs === first.atMs).map(({ replica }) => replica);

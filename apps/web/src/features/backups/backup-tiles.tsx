@@ -26,7 +26,11 @@ export const BackupTiles = ({ status, replicaCount }: BackupTilesProps) => {
   return (
     <section aria-label="Cluster backup summary" aria-busy={status === null}>
       <dl className="grid grid-cols-2 gap-px overflow-hidden rounded-xl border border-line bg-line shadow-panel lg:grid-cols-4">
-        <Tile icon={ShieldCheck} name="Latest verified" metric={status && getNewestVerifiedMetric(status)} />
+        <Tile
+          icon={ShieldCheck}
+          name="Latest verified cluster backup"
+          metric={status && getNewestVerifiedMetric(status)}
+        />
         <Tile icon={Copy} name="Latest off-host copy" metric={status && getOffHostMetric(status, { replicaCount })} />
         <Tile icon={Timer} name="Restore time" metric={status && getRestoreTimeMetric(status)} />
         <Tile icon={CalendarClock} name="Next backup" metric={status && getNextRunMetric(status, nowMs)} />
@@ -44,7 +48,7 @@ const Tile = ({
   readonly name: string;
   readonly metric: BackupMetric | null;
 }) => (
-  <div className="flex min-w-0 flex-col gap-1 bg-surface px-4 py-3">
+  <div className="flex min-w-0 flex-col gap-1 bg-surface px-4 py-2">
     <dt className="flex items-center gap-1.5 text-xs text-faint">
       <Icon aria-hidden className="size-3.5 shrink-0" />
       {name}
@@ -61,7 +65,7 @@ export const MetricValue = ({ tone, children }: { readonly tone: Tone | undefine
   const ToneIcon = tone ? TONE_STYLES[tone].icon : null;
   return (
     <span
-      className={`flex items-center gap-1.5 text-lg leading-snug font-semibold tabular-nums ${tone ? TONE_STYLES[tone].text : ''}`}
+      className={`flex items-center gap-1.5 text-base leading-snug font-semibold tabular-nums ${tone ? TONE_STYLES[tone].text : ''}`}
     >
       {ToneIcon && <ToneIcon aria-hidden className="size-4 shrink-0" />}
       <span className="min-w-0 truncate">{children}</span>

@@ -39,7 +39,7 @@ describe('getBackupVerdict', () => {
       createBackupStatus({ replicas: [DISABLED_REPLICA, DISABLED_REPLICA], newestVerifiedAgeMs: 50 * HOUR_MS }),
     );
     expect(verdict.sentences).toContain('The latest verified backup is 2 d old.');
-    expect(verdict.sentences).toContain('No replica creates backups automatically.');
+    expect(verdict.sentences).toContain('No host creates backups automatically.');
   });
 
   it('lists each failing replica with its error, and is critical only without a recent verified backup', () => {

@@ -54,9 +54,7 @@ const disabledVerdict = ({ newestVerifiedAgeMs, replicas }: BackupStatus, hasEar
   tone: 'warning',
   title: 'Scheduled backups are disabled',
   sentences: [
-    replicas.length < 2
-      ? 'The replica does not create backups automatically.'
-      : 'No replica creates backups automatically.',
+    replicas.length < 2 ? 'The host does not create backups automatically.' : 'No host creates backups automatically.',
     newestVerifiedAgeMs === null
       ? `There is no verified backup ${hasEarlier ? 'since the restore' : 'to restore if the cluster data is lost'}.`
       : `The latest verified backup is ${formatSpan(newestVerifiedAgeMs)} old.`,

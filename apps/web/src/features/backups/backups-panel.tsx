@@ -11,26 +11,23 @@ import { createLazyComponent } from '../../lib/lazy-component';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
-import { Skeleton } from '../../ui/skeleton';
 import { BackupBanner, BackupHealthNotices } from './backup-banner';
 import { backupStatusQuery } from './backup-queries';
 import { BackupTiles } from './backup-tiles';
 import { getBackupVerdict } from './backup-verdict';
 import { CoverageCalendar } from './coverage-calendar';
 import { OperationsPanel } from './operations-panel';
-import { ContinuousPanel, ObjectLockPanel, ReplicaBackupsPanel } from './replica-backups-panel';
 import { readSnapshotFilter } from './snapshot-filter';
 import { SnapshotListPanel } from './snapshot-list-panel';
 import { useSnapshots } from './use-snapshots';
 
-const policyPanel = createLazyComponent(() => import('./policy-panel').then((file) => file.PolicyPanel));
 const deletedPanel = createLazyComponent(() =>
   import('./deleted-snapshots-panel').then((file) => file.DeletedSnapshotsPanel),
 );
 
 /**
- * The main content of the Backups page: backup health, running operations, the backup list and the policy. In the URL,
- * `?job=` tracks a job that the user started, and `?state=` and `?day=` filter the list.
+ * The cluster backups with their health and running operations. In the URL, `?job=` tracks a job that the user started,
+ * and `?state=` and `?day=` filter the list.
  */
 export const BackupsPanel = () => {
   const [searchParams, updateSearchParams] = useQueryParams();
@@ -49,25 +46,17 @@ export const BackupsPanel = () => {
         onDismiss={() => updateSearchParams({ job: null })}
         onOpen={openSnapshot}
       />
-      <div className="grid grid-cols-1 items-start gap-4 xl:grid-cols-[minmax(0,1fr)_24rem]">
+      <div className="grid grid-cols-1 items-start gap-3 xl:grid-cols-[minmax(0,1fr)_20rem]">
         <SnapshotListPanel
           filter={readSnapshotFilter(searchParams)}
           onFilter={updateSearchParams}
           onOpen={openSnapshot}
         />
-        <div className="flex min-w-0 flex-col gap-4">
-          <CoverageCalendar
-            snapshots={snapshots}
-            selectedDay={searchParams.get('day')}
-            onSelect={(day) => updateSearchParams({ day })}
-          />
-          <Suspense fallback={<Skeleton className="h-48" />}>
-            <policyPanel.Component />
-          </Suspense>
-          {status?.continuous && <ContinuousPanel copy={status.continuous} />}
-          {status?.objectLock && <ObjectLockPanel status={status.objectLock} />}
-          {status && <ReplicaBackupsPanel replicas={status.replicas} />}
-        </div>
+        <CoverageCalendar
+          snapshots={snapshots}
+          selectedDay={searchParams.get('day')}
+          onSelect={(day) => updateSearchParams({ day })}
+        />
       </div>
       <Suspense fallback={null}>
         <deletedPanel.Component onMessage={setMessage} />
@@ -127,20 +116,12 @@ type BackupsDialogsProps = {
 
 /**
  * Renders the dialogs that URL parameters open: `?name=` for a backup's details, `?take=1` to create a backup,
- * `?import=1` to import one, `?policy=edit` to edit the policy and `?policy=files` to reset it.
+ * and `?import=1` to import one.
  */
 const BackupsDialogs = ({ snapshots, onMessage }: BackupsDialogsProps) => {
   const [searchParams, updateSearchParams] = useQueryParams();
-  usePreloadDialogs(snapshotDrawer, takeDialog, importDialog, policyDialog);
+  usePreloadDialogs(snapshotDrawer, takeDialog, importDialog);
   const name = searchParams.get('name');
-  const policy = searchParams.get('policy');
-  const policyProps = {
-    onClose: () => updateSearchParams({ policy: null }),
-    onDone: (message: string) => {
-      onMessage(message);
-      updateSearchParams({ policy: null });
-    },
-  };
   return (
     <>
       {name !== null && (
@@ -154,8 +135,6 @@ const BackupsDialogs = ({ snapshots, onMessage }: BackupsDialogsProps) => {
         />
       )}
       {searchParams.has('take') && <takeDialog.Component />}
-      {policy === 'edit' && <policyDialog.Component {...policyProps} />}
-      {policy === 'files' && <policyResetDialog.Component {...policyProps} />}
       {searchParams.get('import') !== null && (
         <importDialog.Component
           onClose={() => updateSearchParams({ import: null })}
@@ -165,6 +144,26 @@ const BackupsDialogs = ({ snapshots, onMessage }: BackupsDialogsProps) => {
           }}
         />
       )}
+    </>
+  );
+};
+
+/** `?policy=edit` opens the dialog that edits the policy of cluster backups, and `?policy=files` the one that resets it. */
+export const PolicyDialogs = () => {
+  const [searchParams, updateSearchParams] = useQueryParams();
+  const [message, setMessage] = useState<string | null>(null);
+  usePreloadDialogs(policyDialog);
+  const policy = searchParams.get('policy');
+  const onClose = (): void => updateSearchParams({ policy: null });
+  const onDone = (text: string): void => {
+    setMessage(text);
+    onClose();
+  };
+  return (
+    <>
+      {message !== null && <SuccessNotice text={message} onDismiss={() => setMessage(null)} />}
+      {policy === 'edit' && <policyDialog.Component onClose={onClose} onDone={onDone} />}
+      {policy === 'files' && <policyResetDialog.Component onClose={onClose} onDone={onDone} />}
     </>
   );
 };

@@ -31,7 +31,7 @@ export const DeleteSnapshotDialog = ({
   const formatSuccessMessage = (offlineReplicas: readonly string[]): string =>
     offlineReplicas.length === 0
       ? `${snapshot.name} was deleted.`
-      : `${snapshot.name} was deleted. The copies on offline replicas (${formatList(offlineReplicas)}) will be deleted when those replicas reconnect.`;
+      : `${snapshot.name} was deleted. The copies on offline hosts (${formatList(offlineReplicas)}) will be deleted when those hosts reconnect.`;
   return (
     <ConfirmDialog
       title="Delete this backup?"

@@ -46,30 +46,32 @@ export const DeletedSnapshotsPanel = ({ onMessage }: { readonly onMessage: (mess
     <>
       {undelete.failure && <FailureNotice failure={undelete.failure} errorTitle="Failed to undelete the backup" />}
       {isOpen && <ReadFailure error={query.error} subject="The deleted backups" hasStaleData />}
-      <Panel title="Recently deleted" note={`${snapshots.length} can be undeleted`} actions={toggle} flush>
+      <Panel
+        title="Recently deleted cluster backups"
+        note={`${snapshots.length} can be undeleted`}
+        actions={toggle}
+        flush
+      >
         {isOpen && (
           <DataTable
-            label="Recently deleted"
+            label="Recently deleted cluster backups"
             rows={snapshots}
             getRowId={({ name }) => name}
             columns={[
               {
                 header: 'Name',
-                cell: ({ name, reason }) => (
-                  <>
-                    <span className="font-mono text-xs">{name}</span>
-                    <span className="block text-xs text-soft">{REASONS[reason]}</span>
-                  </>
-                ),
+                truncate: 'wide',
+                cell: ({ name }) => name,
                 sortValue: ({ name }) => name,
               },
+              { header: 'Reason', truncate: 'normal', cell: ({ reason }) => REASONS[reason] },
               {
                 header: 'Size',
                 cell: ({ sizeBytes }) => formatBytes(sizeBytes),
                 sortValue: ({ sizeBytes }) => sizeBytes,
                 isDescendingFirst: true,
               },
-              { header: 'Locations', cell: ({ locations }) => formatList(locations) },
+              { header: 'Locations', truncate: 'normal', cell: ({ locations }) => formatList(locations) },
               {
                 header: 'Recoverable until',
                 cell: ({ recoverableUntil }) => <TimeText at={recoverableUntil} />,

@@ -7,8 +7,8 @@ import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
  */
 export const getDownloadDisabledReason = ({ copies }: Pick<Snapshot, 'copies'>): string | null => {
   const onReplicas = copies.filter(({ replica }) => !isOffSite(replica));
-  if (onReplicas.length === 0) return 'This backup is stored only in the object store. Fetch it to a replica first.';
+  if (onReplicas.length === 0) return 'This backup is stored only in the object store. Fetch it to a host first.';
   return onReplicas.some(({ isReachable }) => isReachable)
     ? null
-    : 'All replicas that have a copy of this backup are offline.';
+    : 'All hosts that have a copy of this backup are offline.';
 };

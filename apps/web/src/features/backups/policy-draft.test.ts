@@ -48,7 +48,7 @@ describe('backup rules in the policy form', () => {
     expect(isSameRules(rules, { ...rules })).toBe(true);
     expect(diffRules(rules, edited)).toEqual([
       { rule: 'retention', name: 'Keep last', current: '7', edited: '3' },
-      { rule: 'per_replica', name: 'Run on', current: 'one replica', edited: 'every replica' },
+      { rule: 'per_replica', name: 'Run on', current: 'one host', edited: 'every host' },
       { rule: 'rate_limit', name: 'Bandwidth limit (bytes/s)', current: 'no limit', edited: '50 MiB' },
     ]);
   });

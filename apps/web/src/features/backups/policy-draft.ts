@@ -31,7 +31,7 @@ export const ruleNames: Record<keyof Rules, string> = {
   keep_monthly: 'Keep monthly',
   time_zone: 'Time zone',
   per_replica: 'Run on',
-  copies: 'Copies on other replicas',
+  copies: 'Copies on other hosts',
   target_age: 'Target age',
   compression: 'Compression',
   encryption: 'Encryption',
@@ -99,7 +99,7 @@ export const isSameRules = (a: Rules, b: Rules): boolean => RULES.every((rule) =
 /** Formats the value of a rule for display. */
 export const formatRuleValue = (rules: Rules, rule: keyof Rules): string => {
   const value = rules[rule];
-  if (rule === 'per_replica') return value === true ? 'every replica' : 'one replica';
+  if (rule === 'per_replica') return value === true ? 'every host' : 'one host';
   if (rule === 'rate_limit') return value === 0 ? 'no limit' : formatBytes(Number(value));
   if (typeof value === 'boolean') return value ? 'on' : 'off';
   return String(value);

@@ -10,8 +10,8 @@ import { SelectField } from '../../ui/select-field';
 import { type DestinationDraft, NO_PING, type PolicyValues, type RuleProblems, ruleNames } from './policy-draft';
 
 const runOnOptions = [
-  { value: 'one', label: 'One replica' },
-  { value: 'each', label: 'Every replica' },
+  { value: 'one', label: 'One host' },
+  { value: 'each', label: 'Every host' },
 ] as const;
 const compressions = [
   { value: 'none', label: 'None' },
@@ -94,7 +94,7 @@ export const PolicyFields = ({ problems }: { readonly problems: RuleProblems }) 
         <FormSelect control={control} name="encryption" label={ruleNames.encryption} options={encryptions} />
       </div>
       <FormSwitch control={control} name="copies">
-        Copy each backup to the other replicas and verify it there
+        Copy each backup to the other hosts and verify it there
       </FormSwitch>
     </>
   );
@@ -118,7 +118,7 @@ export const DestinationFields = ({ current }: { readonly current: BackupPolicy[
     <>
       {renderTextField(
         'dir',
-        'Backup directory on each replica',
+        'Backup directory on each host',
         'Leave empty to use the "backups" folder in the data directory. Existing backups are moved to the new directory.',
       )}
       <fieldset className="flex flex-col gap-2">
@@ -169,7 +169,7 @@ export const ConfigOverrides = ({ replicas }: Pick<BackupPolicy, 'replicas'>) =>
   if (overrides.length === 0) return null;
   return (
     <div className="flex flex-col gap-1">
-      <p>These settings in replica configuration files override the cluster policy:</p>
+      <p>These settings in host configuration files override the cluster policy:</p>
       <ul aria-label="Overrides in configuration files" className="flex flex-col gap-0.5 text-xs">
         {overrides.map(({ replica, key, source }) => (
           <li key={`${replica} ${key}`} className="wrap-anywhere">

@@ -132,7 +132,7 @@ export const PolicyForm = ({ current, onClose, onDone }: PolicyFormProps) => {
     <FormDialog
       form={form}
       title="Backup policy"
-      description="The policy applies to all replicas immediately. No restart is required."
+      description="The policy applies to all hosts immediately. No restart is required."
       verb="Save"
       cancelLabel={isReadOnly ? 'Close' : 'Cancel'}
       icon={Save}
@@ -143,7 +143,7 @@ export const PolicyForm = ({ current, onClose, onDone }: PolicyFormProps) => {
       afterForm={notices}
       onSubmit={(input) =>
         saveMutation.mutate(input, {
-          onSuccess: () => onDone('The backup policy was saved and applies to all replicas.'),
+          onSuccess: () => onDone('The backup policy was saved and applies to all hosts.'),
         })
       }
       onClose={onClose}

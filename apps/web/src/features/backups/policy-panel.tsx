@@ -9,12 +9,15 @@ import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
-import { formatList } from '../../lib/format';
+import { formatList, formatSpan } from '../../lib/format';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
+import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
+import { backupStatusQuery } from './backup-queries';
+import { describeRetention } from './describe-retention';
 import { type Rules, ruleNames } from './policy-draft';
 import { ConfigOverrides } from './policy-fields';
 import { backupPolicyQuery } from './policy-queries';
@@ -30,7 +33,7 @@ export const PolicyPanel = () => {
   const policy = query.data?.policy;
   return (
     <Panel
-      title="Policy"
+      title="Cluster backup policy"
       actions={
         <>
           {(policy?.source === 'cluster' || query.error) && (
@@ -49,7 +52,7 @@ export const PolicyPanel = () => {
         </>
       }
     >
-      {policy ? <PolicySummary policy={policy} /> : query.error ? null : <Skeleton className="h-24 w-full" />}
+      {policy ? <PolicySummary policy={policy} /> : query.error ? null : <Skeleton className="h-10 w-full" />}
       {query.error && (
         <FailureNotice
           tone="warning"
@@ -62,23 +65,29 @@ export const PolicyPanel = () => {
 };
 
 const PolicySummary = ({ policy }: { readonly policy: BackupPolicy }) => {
+  const hosts = useQuery(backupStatusQuery(useTRPC())).data?.status.replicas;
+  const active = hosts?.find(({ enabled }) => enabled);
   const pendingReplicas = policy.replicas.filter(({ isFollowing }) => !isFollowing).map(({ replica }) => replica);
   return (
     <div className="flex flex-col gap-3">
-      <p>
-        {policy.setAt === null ? (
-          'No cluster-wide policy is set. Each replica uses its own configuration file and the defaults.'
-        ) : (
-          <>
-            The cluster-wide policy was set by {policy.setBy} at <TimeText at={policy.setAt} />.
-          </>
-        )}
-      </p>
+      <dl className="grid gap-x-6 gap-y-3 sm:grid-cols-3">
+        <Fact name="Schedule">{active ? `Every ${formatSpan(active.intervalMs)}` : hosts && 'Off'}</Fact>
+        <Fact name="Retention">{active && describeRetention(active.retention)}</Fact>
+        <Fact name="Set by">
+          {policy.setAt === null ? (
+            'The configuration of each host'
+          ) : (
+            <>
+              {policy.setBy} at <TimeText at={policy.setAt} />
+            </>
+          )}
+        </Fact>
+      </dl>
       {policy.differing.length > 0 && (
         <p>
-          <StatusLabel tone="warning">The replicas have different settings</StatusLabel> (
+          <StatusLabel tone="warning">The hosts have different settings</StatusLabel> (
           {formatList(policy.differing.map((rule) => formatRuleName(rule)))}). Set a cluster-wide policy to apply the
-          same settings to all replicas.
+          same settings to all hosts.
         </p>
       )}
       {pendingReplicas.length > 0 && (

@@ -35,11 +35,11 @@ export const PolicyResetDialog = ({ onClose, onDone }: PolicyResetDialogProps) =
       input={etag === undefined ? {} : { ifMatch: etag }}
       refresh={(trpc) => [trpc.backups.policy.pathFilter(), ...backupFilters(trpc)]}
       errorTitle="Failed to reset the backup policy"
-      onDone={() => onDone('The backup policy was reset. Each replica now uses its own configuration file.')}
+      onDone={() => onDone('The backup policy was reset. Each host now uses its own configuration file.')}
       onClose={onClose}
     >
       <p>
-        The cluster-wide policy will be deleted. Each replica will immediately use the backup settings in its own
+        The cluster-wide policy will be deleted. Each host will immediately use the backup settings in its own
         configuration file.
       </p>
       {preview.data && <PolicyPreview preview={preview.data} />}

@@ -38,8 +38,8 @@ export const useRecoveryKitStep = (isNewBucket: boolean) => {
         {isPending && (data !== undefined || isError) && (
           <Notice tone="warning" title="Save a recovery kit first">
             <p>
-              Backups in the object store are encrypted. If all replicas are lost, you can restore them only with a
-              current recovery kit and its passphrase.
+              Backups in the object store are encrypted. If all hosts are lost, you can restore them only with a current
+              recovery kit and its passphrase.
             </p>
             <div>{action}</div>
           </Notice>

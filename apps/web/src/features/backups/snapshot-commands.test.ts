@@ -9,13 +9,6 @@ const getRestoreCommand = (replicas: Parameters<typeof snapshotCommands>[1]) =>
 describe('snapshotCommands', () => {
   it('includes the backup name in every command', () => {
     expect(snapshotCommands(snapshot, []).every(({ text }) => text.includes(snapshot.name))).toBe(true);
-    expect(snapshotCommands(snapshot, [])[0]?.text).toBe('quorate cluster backup browse quorate-20261121T031500Z.db');
-  });
-
-  it('includes the dry run of a restore', () => {
-    expect(snapshotCommands(snapshot, []).map(({ text }) => text)).toContain(
-      'quorate cluster restore apply --dry-run quorate-20261121T031500Z.db',
-    );
   });
 
   it('restores from the directory of a replica that has the file', () => {

@@ -4,7 +4,7 @@ import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snaps
 export type SnapshotCommand = { readonly label: string; readonly hint: string; readonly text: string };
 
 /**
- * Returns the commands to browse, compare and restore a backup, in the order in which an operator would run them. File
+ * Returns the commands for what the dashboard cannot do, because they must work without a running cluster. File
  * paths use the directory of a replica that has a copy.
  */
 export const snapshotCommands = (
@@ -21,21 +21,6 @@ export const snapshotCommands = (
     text: `quorated backup decode ${file} --to plain.db`,
   };
   return [
-    {
-      label: 'Command to browse the backup',
-      hint: 'run on any computer with the quorate CLI',
-      text: `quorate cluster backup browse ${name}`,
-    },
-    {
-      label: 'Command to compare the backup with the live data',
-      hint: 'run on any computer with the quorate CLI',
-      text: `quorate cluster backup diff ${name}`,
-    },
-    {
-      label: 'Command to preview a cluster restore',
-      hint: 'dry run; connect to a replica that has the backup',
-      text: `quorate cluster restore apply --dry-run ${name}`,
-    },
     {
       label: 'Commands to create a new cluster from the backup',
       hint:

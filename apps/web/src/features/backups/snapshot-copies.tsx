@@ -32,8 +32,8 @@ export const SnapshotCopies = ({ copies }: { readonly copies: readonly Copy[] })
 
 const describeCopyOrigin = ({ replica, copiedFrom, isReachable }: Copy): string => {
   if (isOffSite(replica))
-    return `Uploaded by ${copiedFrom ?? 'a replica'} after verification. The size and checksum were checked after the upload.${isReachable ? '' : ' This object store is no longer configured on any replica.'}`;
-  return `${copiedFrom === null ? 'Created or imported on this replica.' : `Copied from ${copiedFrom}.`}${isReachable ? '' : ' The replica is offline, so this copy is unavailable.'}`;
+    return `Uploaded by ${copiedFrom ?? 'a host'} after verification. The size and checksum were checked after the upload.${isReachable ? '' : ' This object store is no longer configured on any host.'}`;
+  return `${copiedFrom === null ? 'Created or imported on this host.' : `Copied from ${copiedFrom}.`}${isReachable ? '' : ' The host is offline, so this copy is unavailable.'}`;
 };
 
 const Verification = ({ copy: { replica, verification } }: { readonly copy: Copy }) => {

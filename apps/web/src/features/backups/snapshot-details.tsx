@@ -57,7 +57,7 @@ export const SnapshotDetails = ({ snapshot, allSnapshots, onJobStarted, onDelete
       <Section title="Records by type">
         <SnapshotKeys keys={snapshot.keys} />
       </Section>
-      <Section title="CLI commands">
+      <Section title="Without a running cluster">
         <SnapshotCommandList snapshot={snapshot} />
       </Section>
       <p className="flex flex-wrap gap-x-4 text-xs">
@@ -162,7 +162,7 @@ const needsFetch = ({ copies }: Snapshot): boolean =>
 
 const JOB_BUTTONS = {
   verify: { label: 'Verify', icon: ShieldCheck, errorTitle: 'Failed to start the verification' },
-  fetch: { label: 'Fetch to a replica', icon: CloudDownload, errorTitle: 'Failed to fetch the backup' },
+  fetch: { label: 'Fetch to a host', icon: CloudDownload, errorTitle: 'Failed to fetch the backup' },
 };
 
 type JobButtonProps = {

@@ -27,7 +27,6 @@ export const SnapshotFacts = ({ snapshot }: { readonly snapshot: Snapshot }) => 
           ? 'This cluster, before a restore'
           : 'Another cluster'}
     </Fact>
-    <Fact name="Generation">{snapshot.generation ?? 'Unknown'}</Fact>
     {snapshot.encoding && (
       <Fact name="Format" wide>
         {formatEncoding(snapshot.encoding)}{' '}

@@ -26,7 +26,7 @@ describe('describeSnapshotState', () => {
       describeSnapshotState(
         createSnapshot(AT, { state: 'pending', copies: [createCopy('r1', { isReachable: false }, 'pending')] }),
       ),
-    ).toBe('all replicas with a copy are offline');
+    ).toBe('all hosts with a copy are offline');
   });
 });
 

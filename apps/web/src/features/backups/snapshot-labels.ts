@@ -48,7 +48,7 @@ export const describeSnapshotState = (snapshot: Pick<Snapshot, 'state' | 'copies
       ? 'passed a test restore'
       : `${count} of ${snapshot.copies.length} copies passed a test restore`;
   }
-  if (snapshot.copies.every(({ isReachable }) => !isReachable)) return 'all replicas with a copy are offline';
+  if (snapshot.copies.every(({ isReachable }) => !isReachable)) return 'all hosts with a copy are offline';
   if (snapshot.state === 'pending') return 'the backup is waiting for a test restore';
   const failed = snapshot.copies
     .flatMap(({ verification }) => verification.checks)

@@ -2,9 +2,10 @@
 
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { useQueryClient } from '@tanstack/react-query';
-import { Archive, FilterX, Trash2 } from 'lucide-react';
+import { Archive, FilterX, Trash2, Upload } from 'lucide-react';
 import { BulkBar } from '../../components/bulk/bulk-bar';
 import { Selectable, type Selection, useSelection } from '../../components/bulk/selection';
+import { Help } from '../../components/help';
 import { ListSearch, useSearch } from '../../components/list-search';
 import { ListFailure } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
@@ -21,6 +22,7 @@ import { invalidateBackups } from './backup-queries';
 import { hasSnapshotFilter, matchesFilter, NO_SNAPSHOT_FILTER, type SnapshotFilter } from './snapshot-filter';
 import { SNAPSHOT_STATES, stateStyles } from './snapshot-labels';
 import { SnapshotRow } from './snapshot-row';
+import { TakeSnapshotButton } from './take-snapshot-button';
 import { type Snapshots, useSnapshots } from './use-snapshots';
 
 type SnapshotListPanelProps = {
@@ -29,7 +31,7 @@ type SnapshotListPanelProps = {
   readonly onOpen: (name: string) => void;
 };
 
-const ROW_HEIGHT = 81;
+const ROW_HEIGHT = 33;
 const segments = [
   { value: '', label: 'All' },
   ...SNAPSHOT_STATES.map((state) => ({ value: state as string, label: stateStyles[state].label })),
@@ -37,6 +39,7 @@ const segments = [
 
 /** The searchable list of cluster backups, newest first, with a status filter and bulk deletion. */
 export const SnapshotListPanel = ({ filter, onFilter, onOpen }: SnapshotListPanelProps) => {
+  const { disabledReasonFor } = usePageContext();
   const search = useSearch();
   const list = useSnapshots(search);
   const matchingSnapshots = list.snapshots?.filter((snapshot) => matchesFilter(snapshot, filter)) ?? [];
@@ -51,12 +54,34 @@ export const SnapshotListPanel = ({ filter, onFilter, onOpen }: SnapshotListPane
     : list.count;
   return (
     <Panel
-      title="Backups"
+      title="Cluster backups"
       flush
-      note={list.count && note}
-      actions={hasFilter && <ClearButton onClear={() => onFilter(NO_SNAPSHOT_FILTER)} />}
+      note={
+        <>
+          {list.count && note}{' '}
+          <Help
+            topic="cluster backups"
+            to="guides/cluster-backups"
+            text="Cluster backups contain the configuration of the cluster. They do not contain VM disks."
+          />
+        </>
+      }
+      actions={
+        <>
+          {hasFilter && <ClearButton onClear={() => onFilter(NO_SNAPSHOT_FILTER)} />}
+          <Button
+            size="small"
+            icon={Upload}
+            disabledReason={disabledReasonFor('admin')}
+            onClick={() => onFilter({ import: '1' })}
+          >
+            Import
+          </Button>
+          <TakeSnapshotButton replica={null} size="small" />
+        </>
+      }
     >
-      <ListSearch itemsName="backups" placeholder="Name, date, trigger or replica">
+      <ListSearch itemsName="backups" placeholder="Name, date, trigger or host">
         <div className="max-w-full overflow-x-auto">
           <Segmented
             label="Filter by status"
@@ -85,7 +110,7 @@ const DeleteBackupsBar = (props: { readonly selection: Selection<Snapshot>; read
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const consequence =
-    'All copies of these backups will be deleted. You can undelete them during the recovery period, unless that period is set to 0. Offline replicas delete their copies when they reconnect. The latest verified backup cannot be deleted here.';
+    'All copies of these backups will be deleted. You can undelete them during the recovery period, unless that period is set to 0. Offline hosts delete their copies when they reconnect. The latest verified backup cannot be deleted here.';
   return (
     <BulkBar
       {...props}
@@ -125,21 +150,12 @@ const ListBody = ({ list, matchingSnapshots, selection, isFiltered: hasFilter, o
   if (matchingSnapshots.length === 0 && (list.isComplete || list.snapshots.length === 0))
     return (
       <div className="p-4">
-        {hasFilter ? (
-          <Empty icon={Archive} title="No matching backups" />
-        ) : (
-          <Empty icon={Archive} title="No backups yet">
-            <p className="max-w-prose">
-              A cluster backup is an etcd snapshot of the complete cluster state. Quorate verifies each backup by
-              restoring it into a temporary etcd instance and checking its contents.
-            </p>
-          </Empty>
-        )}
+        <Empty icon={Archive} title={hasFilter ? 'No matching backups' : 'No backups yet'} />
       </div>
     );
   return (
     <VirtualList
-      label="Backups"
+      label="Cluster backups"
       items={matchingSnapshots}
       getKey={({ name, sha256 }) => `${name} ${sha256}`}
       estimateHeight={ROW_HEIGHT}
@@ -149,11 +165,7 @@ const ListBody = ({ list, matchingSnapshots, selection, isFiltered: hasFilter, o
         </Selectable>
       )}
       onEndNear={list.loadMore}
-      footer={
-        list.isComplete
-          ? `${formatPlural(matchingSnapshots.length, 'backup')}. Old backups are pruned according to each replica's retention settings.`
-          : 'Loading…'
-      }
+      footer={list.isComplete ? formatPlural(matchingSnapshots.length, 'backup') : 'Loading…'}
     />
   );
 };

@@ -1,51 +1,48 @@
+import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
-import { formatBytes, formatCount, formatList } from '../../lib/format';
+import { usePageContext } from '../../components/page-context';
+import { PageLink } from '../../components/page-link';
+import { TimeText } from '../../components/time-text';
+import { formatBytes, formatList } from '../../lib/format';
 import { StatusLabel } from '../../ui/status-label';
-import { formatElapsed } from './format-elapsed';
-import { describeSnapshotState, getLatestRestoreMs, originLabels, stateStyles } from './snapshot-labels';
-import { SnapshotTime } from './snapshot-time';
+import { describeSnapshotState, originLabels, stateStyles } from './snapshot-labels';
 
-/**
- * A row of the backup list, with the creation time, verification status, size and locations. Clicking anywhere in the
- * row opens the details.
- */
-export const SnapshotRow = ({
-  snapshot,
-  onOpen,
-}: {
-  readonly snapshot: Snapshot;
-  readonly onOpen: (name: string) => void;
-}) => {
-  const stateStyle = stateStyles[snapshot.state];
-  const restoreMs = getLatestRestoreMs(snapshot);
+type SnapshotRowProps = { readonly snapshot: Snapshot; readonly onOpen: (name: string) => void };
+
+/** One line of the list of cluster backups. Clicking anywhere in the row opens the details. */
+export const SnapshotRow = ({ snapshot, onOpen }: SnapshotRowProps) => {
+  const { name, state, copies, origin, isOfThisCluster, isFromEarlierGeneration } = snapshot;
+  const { tone, label } = stateStyles[state];
+  const canBrowse = roleAllows(usePageContext().currentUser.role, 'operator');
+  const foreignText = isFromEarlierGeneration ? 'created before a restore' : 'from another cluster';
+  const details = [
+    tone !== 'ok' && describeSnapshotState(snapshot),
+    !isOfThisCluster && foreignText,
+    `on ${formatList(copies.map(({ replica }) => replica))}`,
+    originLabels[origin],
+  ];
   return (
-    <div className="relative grid grid-cols-[minmax(0,1fr)_auto] items-start gap-x-4 gap-y-1 px-4 py-2.5 hover:bg-raised/60 md:grid-cols-[minmax(12rem,auto)_minmax(0,1fr)_auto] 2xl:grid-cols-[15rem_minmax(0,1fr)_14rem_7rem]">
+    <div className="relative flex min-h-8 items-center gap-x-4 px-4 whitespace-nowrap hover:bg-raised/60 max-sm:flex-wrap max-sm:py-1">
       <button
         type="button"
-        onClick={() => onOpen(snapshot.name)}
-        className="rounded-sm text-left font-medium after:absolute after:inset-0 focus-visible:outline-none focus-visible:after:outline-2 focus-visible:after:-outline-offset-2 focus-visible:after:outline-accent md:row-span-2 2xl:row-span-1"
+        onClick={() => onOpen(name)}
+        className="min-h-6 rounded-sm text-left font-medium after:absolute after:inset-0 focus-visible:outline-none focus-visible:after:outline-2 focus-visible:after:-outline-offset-2 focus-visible:after:outline-accent"
       >
-        <SnapshotTime at={snapshot.takenAt} />
-        <span className="sr-only">{`Backup ${snapshot.name}, ${stateStyle.label.toLowerCase()}: details`}</span>
+        <TimeText at={snapshot.takenAt} />
+        <span className="sr-only">{`Backup ${name}, ${label.toLowerCase()}: details`}</span>
       </button>
-      <div className="order-last col-span-2 flex min-w-0 flex-col md:order-none md:col-span-1">
-        <StatusLabel tone={stateStyle.tone}>{stateStyle.label}</StatusLabel>
-        <span className="line-clamp-2 text-xs text-soft">
-          {describeSnapshotState(snapshot)}
-          {restoreMs !== null && ` in ${formatElapsed(restoreMs)}`}
-        </span>
-      </div>
-      <div className="flex flex-col text-right tabular-nums md:row-span-2 2xl:order-last 2xl:row-span-1">
-        <span>{formatBytes(snapshot.sizeBytes)}</span>
-        <span className="text-xs text-faint">
-          {snapshot.revision === null ? 'revision unknown' : `revision ${formatCount(snapshot.revision)}`}
-        </span>
-      </div>
-      <p className="order-last col-span-2 min-w-0 text-xs text-faint md:col-span-1 md:col-start-2 2xl:order-none 2xl:col-start-3">
-        on {formatList(snapshot.copies.map(({ replica }) => replica))}, {originLabels[snapshot.origin]}
-        {!snapshot.isOfThisCluster &&
-          (snapshot.isFromEarlierGeneration ? ', created before a restore' : ', from another cluster')}
-      </p>
+      <StatusLabel tone={tone}>{label}</StatusLabel>
+      <span className="min-w-0 grow truncate text-soft max-sm:basis-full">{details.filter(Boolean).join(', ')}</span>
+      <span className="tabular-nums">{formatBytes(snapshot.sizeBytes)}</span>
+      {canBrowse && (
+        <PageLink
+          href={`/backups?browse=${name}`}
+          aria-label={`Browse ${name}`}
+          className="relative inline-flex min-h-6 items-center rounded-sm font-medium text-accent hover:underline"
+        >
+          Browse
+        </PageLink>
+      )}
     </div>
   );
 };

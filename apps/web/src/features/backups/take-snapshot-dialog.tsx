@@ -23,7 +23,7 @@ export const TakeSnapshotDialog = () => {
       onClose={() => updateSearchParams({ take: null })}
     >
       <p>
-        One replica saves the complete cluster state to a file and then verifies the file. The cluster keeps accepting
+        One host saves the complete cluster state to a file and then verifies the file. The cluster keeps accepting
         writes during the backup.
       </p>
     </ConfirmDialog>

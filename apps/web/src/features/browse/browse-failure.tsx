@@ -53,12 +53,12 @@ export const BrowseFailure = ({ error, title, otherReplicas = [], onRetry }: Bro
 const getHint = (code: string, canSwitchReplica: boolean): string | null => {
   if (code === 'SNAPSHOT_NOT_LOCAL')
     return canSwitchReplica
-      ? 'You can open the backup on that replica. The dashboard stays connected to that replica until you switch back.'
-      : 'The dashboard cannot reach any replica that has this backup. Replicas copy backups from each other automatically if "copies" is enabled in the backup policy.';
+      ? 'You can open the backup on that host. The dashboard stays connected to that host until you switch back.'
+      : 'The dashboard cannot reach any host that has this backup. Hosts copy backups from each other automatically if "copies" is enabled in the backup policy.';
   if (code === 'SNAPSHOT_CORRUPT')
     return canSwitchReplica
-      ? 'Another replica has a separate copy, which may be intact.'
-      : 'No other replica currently has a copy. See the verification results on the Cluster backups page.';
+      ? 'Another host has a separate copy, which may be intact.'
+      : 'No other host currently has a copy. See the verification results on the Backups page.';
   if (code === 'STALE_EDIT') return 'etcd keeps the revision history for at most one hour.';
   return null;
 };

@@ -36,7 +36,7 @@ export const OpeningProgress = ({ title, typicalMs }: OpeningProgressProps) => {
     <div role="status" className="flex flex-col gap-2 p-4">
       <p className="font-medium">{title}</p>
       <p className="text-soft">
-        The backup is being restored into a temporary etcd instance that only this replica can access. The instance is
+        The backup is being restored into a temporary etcd instance that only this host can access. The instance is
         removed after five minutes of inactivity.
       </p>
       <ProgressBar label={title} percent={percent} />

@@ -43,7 +43,7 @@ describe('search for the latest backup that contains a record', () => {
     const exhausted = withResponse(withStart(idleSearch, A), { found: null, searched, nextName: null });
     expect(exhausted.phase).toBe('exhausted');
     expect(describeSearch(exhausted)).toBe(
-      'The record was not found in 1 searched backup. 2 backups could not be searched on this replica.',
+      'The record was not found in 1 searched backup. 2 backups could not be searched on this host.',
     );
   });
 

@@ -50,7 +50,7 @@ export const withFailure = (search: RecordSearch, failure: ApiFailure): RecordSe
 export const outcomeLabels = {
   found: 'Found',
   'not-found': 'Not found',
-  'not-local': 'Skipped: stored on another replica',
+  'not-local': 'Skipped: stored on another host',
   corrupt: 'Skipped: failed to open',
 } as const satisfies Record<LastSeenOutput['searched'][number]['outcome'], string>;
 
@@ -59,7 +59,7 @@ export const describeSearch = ({ phase, searched, found, nextName }: RecordSearc
   const searchedCount = searched.filter(({ outcome }) => outcome === 'found' || outcome === 'not-found').length;
   const skipped = searched.length - searchedCount;
   const skippedNote =
-    skipped === 0 ? '' : ` ${skipped} ${skipped === 1 ? 'backup' : 'backups'} could not be searched on this replica.`;
+    skipped === 0 ? '' : ` ${skipped} ${skipped === 1 ? 'backup' : 'backups'} could not be searched on this host.`;
   if (phase === 'searching') return `Searching ${nextName ?? 'the next backup'}…`;
   if (phase === 'found') return `The latest backup that contains this record is ${found?.name ?? ''}.${skippedNote}`;
   if (phase === 'exhausted')

@@ -17,7 +17,7 @@ import { CaPanel } from './ca-panel';
 import { CertificateList } from './certificate-list';
 import { certificatesQuery } from './certificates-query';
 import { getExpiryTone, listDistinctCas, sortByExpiry } from './describe-expiry';
-import { lazyAcmePanel, lazyRecoveryKitPanel, lazyRotationPanel, lazyUploadPanel } from './lazy-panels';
+import { lazyAcmePanel, lazyRotationPanel, lazyUploadPanel } from './lazy-panels';
 
 /**
  * The Certificates page. Shows the cluster CA, the ACME or uploaded certificate, the recovery kit, the CA and key
@@ -87,7 +87,6 @@ export const CertificatesPage = () => {
       <Suspense fallback={<Skeleton className="h-40" />}>
         <lazyAcmePanel.Component />
         <lazyUploadPanel.Component />
-        <lazyRecoveryKitPanel.Component />
         <lazyRotationPanel.Component />
       </Suspense>
       <Panel

@@ -4,9 +4,6 @@ import { createLazyComponent } from '../../lib/lazy-component';
 
 export const lazyAcmePanel = createLazyComponent(() => import('./acme-panel').then((file) => file.AcmePanel));
 export const lazyUploadPanel = createLazyComponent(() => import('./upload-panel').then((file) => file.UploadPanel));
-export const lazyRecoveryKitPanel = createLazyComponent(() =>
-  import('./recovery-kit-panel').then((file) => file.RecoveryKitPanel),
-);
 /** The panel for CA and cluster key rotation. */
 export const lazyRotationPanel = createLazyComponent(() =>
   import('./rotation-panel').then((file) => file.RotationPanel),

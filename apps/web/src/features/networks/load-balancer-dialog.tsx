@@ -141,7 +141,7 @@ const PortFields = () => {
         />
       </div>
       <FormCheckbox control={control} name="isPublished">
-        Publish a port on every node and on the virtual IP
+        Publish a port on every host and on the virtual IP
       </FormCheckbox>
       {watch('isPublished') && (
         <div className="grid items-start gap-3 sm:grid-cols-2">

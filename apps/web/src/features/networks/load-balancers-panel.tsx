@@ -4,9 +4,12 @@
 
 import { countBackends, describeHealthCheck, type LoadBalancer } from '@quorate/core/api/load-balancers';
 import { PROXY_SOURCE } from '@quorate/core/networks/connection-explanation';
+import { getEnforcementWarning } from '@quorate/core/networks/enforcement';
 import { getNetworkDomain } from '@quorate/core/networks/overlay';
 import { Monitor, Split } from 'lucide-react';
+import { CellLine, CellWarning, MetadataMark } from '../../components/cell-parts';
 import { LINK_CLASSES, VmLink } from '../../components/compute-components';
+import { Help } from '../../components/help';
 import { HostLink } from '../../components/host-link';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
@@ -25,12 +28,11 @@ import { Empty } from '../../ui/empty';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { EnforcementWarning } from './enforcement-warning';
+import { WarningText } from '../../ui/warning-text';
 import { LoadBalancerDialog } from './load-balancer-dialog';
 import {
   CreateButton,
   DeleteDialog,
-  DescriptionAndLabels,
   EditMenu,
   matchesResource,
   type OpenDialog,
@@ -56,10 +58,10 @@ const COLUMNS: readonly Column<LoadBalancer>[] = [
   {
     header: 'State',
     cell: ({ status: { state, message } }) => (
-      <>
+      <CellLine>
         <BalancerState state={state} />
-        <span className="block max-w-64 text-xs text-soft">{capitalizeSentence(message)}</span>
-      </>
+        {state !== 'healthy' && <CellWarning text={capitalizeSentence(message)} />}
+      </CellLine>
     ),
     sortValue: ({ status }) => status.state,
   },
@@ -105,15 +107,18 @@ export const LoadBalancersPanel = () => {
     matchesResource(search, metadata, [spec.network, spec.selector, address, ...backends.map(({ vm }) => vm)]),
   );
   const selected = findResource(all, params.get('name'));
-  const empty = (
-    <Empty icon={Split} title="No load balancers">
-      <p>Give your VMs a label such as app=web. Then create a load balancer to reach them under one name and port.</p>
-    </Empty>
-  );
+  const warning = selected && getEnforcementWarning(selected.status);
+  const empty = <Empty icon={Split} title="No load balancers" />;
   return (
     <Panel
       title="Load balancers"
-      note={query.data && `${all.length} total`}
+      note={
+        <Help
+          topic="load balancers"
+          text="A load balancer makes the VMs with a label reachable under one name and port."
+          to="guides/vm-load-balancers"
+        />
+      }
       actions={<CreateButton kind="loadBalancers" onClick={() => setDialog({ action: 'create' })} />}
       flush
     >
@@ -140,7 +145,7 @@ export const LoadBalancersPanel = () => {
           onClose={() => updateQuery({ name: null })}
         >
           {selected.status.message && <p className="wrap-anywhere">{capitalizeSentence(selected.status.message)}</p>}
-          <EnforcementWarning status={selected.status} />
+          {warning && <WarningText>{warning}</WarningText>}
           <BalancerFacts balancer={selected} />
           <BackendsPanel backends={selected.status.backends} />
         </Drawer>
@@ -168,7 +173,7 @@ export const LoadBalancersPanel = () => {
 const BalancerName = ({ balancer: { metadata, status } }: { readonly balancer: LoadBalancer }) => {
   const [, updateQuery] = useQueryParams();
   return (
-    <>
+    <CellLine>
       <button
         type="button"
         className={`text-left ${LINK_CLASSES}`}
@@ -176,9 +181,9 @@ const BalancerName = ({ balancer: { metadata, status } }: { readonly balancer: L
       >
         {metadata.fullName}
       </button>
-      <DescriptionAndLabels metadata={metadata} />
-      <EnforcementWarning status={status} />
-    </>
+      <MetadataMark metadata={metadata} />
+      <CellWarning text={getEnforcementWarning(status)} />
+    </CellLine>
   );
 };
 
@@ -201,7 +206,7 @@ const BalancerFacts = ({ balancer: { metadata, spec, status } }: { readonly bala
       {spec.published && (
         <Fact name="Allowed sources">{spec.published.allowedSources.join(', ') || 'All clients'}</Fact>
       )}
-      <Fact name="Node of the internal address">{node ?? 'None'}</Fact>
+      <Fact name="Host of the internal address">{node ?? 'None'}</Fact>
       <Fact name="Backend selector">
         <SelectorLink selector={spec.selector} />
       </Fact>
@@ -248,7 +253,7 @@ const BackendsPanel = ({ backends }: Pick<LoadBalancer['status'], 'backends'>) =
             ),
             sortValue: ({ health }) => health,
           },
-          { header: 'Node', cell: ({ node }) => <HostLink name={node} />, sortValue: ({ node }) => node },
+          { header: 'Host', cell: ({ node }) => <HostLink name={node} />, sortValue: ({ node }) => node },
           { header: 'Address', cell: ({ address, port }) => `${address}:${port}`, sortValue: ({ address }) => address },
         ]}
         limit={visible.length}

@@ -12,7 +12,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Plus, Trash2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { useFormContext } from 'react-hook-form';
-import { Code, LINK_CLASSES } from '../../components/compute-components';
+import { LINK_CLASSES } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormTextArea } from '../../components/form/fields';
 import { toLabelText } from '../../components/form/label-draft';
@@ -42,16 +42,6 @@ export const matchesResource = (
   { fullName, labels, description }: Metadata,
   texts: readonly string[],
 ): boolean => containsText(search, [fullName, description, toLabelText(labels), ...texts]);
-
-/** Shows a resource's description and labels below its name. */
-export const DescriptionAndLabels = ({ metadata }: { readonly metadata: Metadata }) => (
-  <span className="flex max-w-64 flex-wrap gap-1 text-xs text-soft wrap-anywhere">
-    {metadata.description && <span className="w-full">{metadata.description}</span>}
-    {Object.entries(metadata.labels).map(([key, value]) => (
-      <Code key={key}>{`${key}=${value}`}</Code>
-    ))}
-  </span>
-);
 
 /** Links to the list of the VMs that a label selector matches. */
 export const SelectorLink = ({ selector }: { readonly selector: string }) => (
@@ -144,13 +134,11 @@ type DeleteDialogProps = {
   readonly children: ReactNode;
 };
 
-/** Deletes a resource after the user has typed its name. */
 export const DeleteDialog = ({ kind, name, onClose, children }: DeleteDialogProps) => {
   const { noun } = RESOURCE_KINDS[kind];
   return (
     <ConfirmDialog
       title={`Delete ${noun} ${name}?`}
-      name={name}
       verb={`Delete ${noun}`}
       icon={Trash2}
       rule="developer"

@@ -1,11 +1,13 @@
 'use client';
 
 import type { Network, NetworkTopology } from '@quorate/core/api/networks';
+import { getEnforcementWarning } from '@quorate/core/networks/enforcement';
 import { NO_RULES } from '@quorate/core/networks/network-rules';
 import { formatForward } from '@quorate/core/vms/forward';
 import { useQuery } from '@tanstack/react-query';
 import { VmLink } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
+import { Help } from '../../components/help';
 import { HostLink } from '../../components/host-link';
 import { useTRPC } from '../../lib/api-context';
 import { LIVE } from '../../lib/query-options';
@@ -15,7 +17,7 @@ import { Fact } from '../../ui/fact';
 import { FilterField } from '../../ui/filter-field';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
-import { EnforcementWarning } from './enforcement-warning';
+import { WarningText } from '../../ui/warning-text';
 import { useShowMore } from './network-components';
 import { NETWORK_TYPE_DESCRIPTIONS } from './network-dialogs';
 import { NetworkDrawing } from './network-drawing';
@@ -42,12 +44,18 @@ const TopologyPanels = ({ topology }: { readonly topology: NetworkTopology }) =>
   const { network } = topology;
   return (
     <>
-      <Panel title={`Network ${network.metadata.fullName}`} note={NETWORK_TYPE_DESCRIPTIONS[network.spec.type]} flush>
+      <Panel
+        title={`Network ${network.metadata.fullName}`}
+        note={
+          <Help topic="this network" text={NETWORK_TYPE_DESCRIPTIONS[network.spec.type]} to="guides/vm-networking" />
+        }
+        flush
+      >
         <div className="px-4 py-3 sm:max-w-104">
           <FilterField
             type="search"
             label="Filter VMs"
-            placeholder="Name, node, IP address or MAC"
+            placeholder="Name, host, IP address or MAC"
             value={filter.search}
             onValue={(vm) => updateQuery({ vm })}
           />
@@ -66,6 +74,7 @@ const TopologyPanels = ({ topology }: { readonly topology: NetworkTopology }) =>
 };
 
 const NetworkFacts = ({ network }: { readonly network: Network }) => {
+  const warning = getEnforcementWarning(network.status);
   const facts = {
     Gateway: network.status.gateway,
     'DNS domain': network.status.domain,
@@ -86,7 +95,7 @@ const NetworkFacts = ({ network }: { readonly network: Network }) => {
         ))}
       <Fact name="Traffic rules" wide>
         {describeRules(network)}
-        <EnforcementWarning status={network.status} />
+        {warning && <WarningText>{warning}</WarningText>}
       </Fact>
     </dl>
   );
@@ -97,7 +106,7 @@ const describeRules = ({ spec: { type, rules = NO_RULES } }: Network): string =>
   if (type === 'bridge')
     return 'Guests can reach the management ports, unless their NICs apply security groups that restrict outbound traffic.';
   return [
-    'Management ports and the object store are blocked unless a rule allows them.',
+    'Blocked by default: management ports, object store.',
     ...(allow.length > 0 ? [`Allowed: ${allow.join(', ')}.`] : []),
     ...(deny.length > 0 ? [`Denied: ${deny.join(', ')}.`] : []),
   ].join(' ');
@@ -107,7 +116,7 @@ const renderAddress = (text: string | null | undefined) => <span className="font
 
 const ADDRESS_COLUMNS: readonly Column<Network['status']['vms'][number]>[] = [
   { header: 'VM', cell: ({ name }) => <VmLink name={name} />, sortValue: ({ name }) => name },
-  { header: 'Node', cell: ({ node }) => <HostLink name={node} />, sortValue: ({ node }) => node },
+  { header: 'Host', cell: ({ node }) => <HostLink name={node} />, sortValue: ({ node }) => node },
   { header: 'IPv4 address', cell: ({ address }) => renderAddress(address), sortValue: ({ address }) => address },
   {
     header: 'IPv6 address',
@@ -124,7 +133,7 @@ const ADDRESS_COLUMNS: readonly Column<Network['status']['vms'][number]>[] = [
 const AddressPanel = ({ name, vms }: { readonly name: string; readonly vms: Network['status']['vms'] }) => {
   const { visible, moreButton } = useShowMore(vms, VISIBLE_ROWS, 'addresses');
   return (
-    <Panel title="Addresses" note="A VM keeps its addresses when it is migrated." flush>
+    <Panel title="Addresses" flush>
       <DataTable
         label={`VMs on network ${name}`}
         isWide

@@ -23,8 +23,8 @@ const TYPES = [
 ] as const;
 export const NETWORK_TYPE_DESCRIPTIONS = {
   overlay:
-    'VMs on all nodes reach each other by name, and external networks through NAT. Traffic between nodes is encrypted.',
-  bridge: "VMs connect directly to the bridge's network, like physical hosts, regardless of which node they run on.",
+    'VMs on all hosts reach each other by name, and external networks through NAT. Traffic between hosts is encrypted.',
+  bridge: "VMs connect directly to the bridge's network, like physical hosts, regardless of which host they run on.",
 } as const;
 
 /** Edits the outside destinations that the VMs of an overlay network may reach. */
@@ -137,7 +137,7 @@ export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void 
           name="bridge"
           label="Bridge"
           required
-          hint="The name of the Linux bridge on each node."
+          hint="The name of the Linux bridge on each host."
           mono
         />
       )}

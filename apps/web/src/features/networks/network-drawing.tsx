@@ -40,7 +40,7 @@ export const NetworkDrawing = ({
   selectedBalancer,
   onSelectBalancer,
 }: NetworkDrawingProps) => {
-  const shownNodes = useShowMore(nodes, VISIBLE_NODES, 'nodes');
+  const shownNodes = useShowMore(nodes, VISIBLE_NODES, 'hosts');
   const shownBalancers = useShowMore(loadBalancers, VISIBLE_BALANCERS, 'load balancers');
   const states = new Map(
     useLoadBalancers().data?.items.map(({ metadata, status }) => [metadata.fullName, status.state]),
@@ -54,8 +54,8 @@ export const NetworkDrawing = ({
           <CardTitle icon={Globe}>{isOverlay ? 'External networks' : 'Physical network'}</CardTitle>
           <p className="text-xs text-soft">
             {isOverlay
-              ? `NAT through gateway ${network.status.gateway} on each node`
-              : `Bridge ${network.spec.bridge} on each node`}
+              ? `NAT through gateway ${network.status.gateway} on each host`
+              : `Bridge ${network.spec.bridge} on each host`}
           </p>
         </UpperCard>
         {shownBalancers.visible.map(({ name, address, port, publishedPort, node, backends }) => (
@@ -88,7 +88,7 @@ export const NetworkDrawing = ({
           {network.status.vms.length === 0 ? 'No VMs are attached to this network.' : 'No VMs match the filter.'}
         </p>
       ) : (
-        <ul aria-label="Nodes" className={GRID_CLASSES}>
+        <ul aria-label="Hosts" className={GRID_CLASSES}>
           {shownNodes.visible.map((node) => (
             <NodeCard key={node.name} node={node} />
           ))}

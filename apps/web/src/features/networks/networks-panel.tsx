@@ -3,6 +3,7 @@
 import { canViewProject } from '@quorate/core/access/project-access';
 import type { Network } from '@quorate/core/api/networks';
 import type { ReactNode } from 'react';
+import { CellLine, CellWarning, MetadataMark } from '../../components/cell-parts';
 import { LINK_CLASSES } from '../../components/compute-components';
 import { useLabelsEditor } from '../../components/labels-editor';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
@@ -19,15 +20,7 @@ import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
-import { WarningText } from '../../ui/warning-text';
-import {
-  CreateButton,
-  DeleteDialog,
-  DescriptionAndLabels,
-  matchesResource,
-  type OpenDialog,
-  useNetworkRule,
-} from './network-components';
+import { CreateButton, DeleteDialog, matchesResource, type OpenDialog, useNetworkRule } from './network-components';
 import { NetworkDetails } from './network-details';
 import { CreateNetworkDialog, RulesDialog } from './network-dialogs';
 import { NetworkSettingsDialog } from './network-settings-dialog';
@@ -50,7 +43,6 @@ export const NetworksPanel = ({ extraActions }: { readonly extraActions: ReactNo
     <>
       <Panel
         title="All networks"
-        note="Select a network to show its diagram below."
         actions={
           <>
             {extraActions}
@@ -74,7 +66,7 @@ export const NetworksPanel = ({ extraActions }: { readonly extraActions: ReactNo
               {
                 header: 'Name',
                 cell: (network) => (
-                  <>
+                  <CellLine>
                     <PageLink
                       href={networkPath(network.metadata.fullName)}
                       aria-current={network === selected}
@@ -82,8 +74,8 @@ export const NetworksPanel = ({ extraActions }: { readonly extraActions: ReactNo
                     >
                       {network.metadata.fullName}
                     </PageLink>
-                    <DescriptionAndLabels metadata={network.metadata} />
-                  </>
+                    <MetadataMark metadata={network.metadata} />
+                  </CellLine>
                 ),
                 sortValue: ({ metadata }) => metadata.fullName,
               },
@@ -115,7 +107,7 @@ export const NetworksPanel = ({ extraActions }: { readonly extraActions: ReactNo
       {dialog?.action === 'delete' && (
         <DeleteDialog kind="networks" name={dialog.item.metadata.fullName} onClose={onClose}>
           The network will be deleted from the cluster.
-          {dialog.item.spec.type === 'bridge' && ' The Linux bridges on the nodes are not changed.'}
+          {dialog.item.spec.type === 'bridge' && ' The Linux bridges on the hosts are not changed.'}
         </DeleteDialog>
       )}
     </>
@@ -129,14 +121,14 @@ const NetworkType = ({ network }: { readonly network: Network }) => {
   const { nodes } = network.status;
   const nodesWithoutBridge = nodes?.filter(({ hasBridge }) => !hasBridge).map(({ node }) => node) ?? [];
   return (
-    <>
+    <CellLine>
       {type === 'overlay' ? 'Overlay' : `Bridge ${bridge}`}
       {nodesWithoutBridge.length > 0 && (
-        <WarningText>
-          The bridge does not exist on {formatFirstNames(nodesWithoutBridge)}. VMs on this network cannot run there.
-        </WarningText>
+        <CellWarning
+          text={`Missing on ${formatFirstNames(nodesWithoutBridge)}. VMs on this network cannot run there.`}
+        />
       )}
-    </>
+    </CellLine>
   );
 };
 

@@ -52,13 +52,13 @@ export const formatFirstNames = (names: readonly string[]): string =>
   );
 
 const listWarnings = ({ isAlive, mode, probes, problems, vmsNeedingRestart }: TopologyNode): string[] => {
-  if (!isAlive) return ['The node is not responding.'];
+  if (!isAlive) return ['The host is not responding.'];
   const formatPeers = (result: TopologyNode['probes'][number]['result']): string =>
     formatFirstNames(probes.filter((probe) => probe.result === result).map(({ node }) => node));
   const unreachable = formatPeers('unreachable');
   const smallMtu = formatPeers('small-mtu');
   return [
-    mode === 'user' ? 'VMs on this node cannot reach other VMs.' : '',
+    mode === 'user' ? 'VMs on this host cannot reach other VMs.' : '',
     unreachable && `Cannot reach ${unreachable}. Check that firewalls allow the WireGuard UDP port.`,
     smallMtu && `Full-size packets do not reach ${smallMtu}. The path MTU is too small.`,
     vmsNeedingRestart.length > 0 ? `Not connected until the next reboot: ${formatFirstNames(vmsNeedingRestart)}.` : '',

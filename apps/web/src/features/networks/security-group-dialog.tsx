@@ -9,6 +9,8 @@ import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { validateLabelText } from '../../components/form/label-draft';
 import { useApiForm } from '../../components/form/use-api-form';
+import { useVmChoice, VmChoiceFields } from '../../components/form/vm-choice';
+import { checkVmChoice } from '../../components/form/vm-choice-draft';
 import { useToFullName } from '../../components/project-components';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
@@ -16,7 +18,7 @@ import { capitalize } from '../../lib/format';
 import { toUpdateInput, withFullName } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
-import { MetadataFields, SelectorPreview } from './network-components';
+import { MetadataFields } from './network-components';
 import { type GroupDraft, hasPorts, NEW_RULE, toGroupDraft, toGroupInput } from './security-group-draft';
 
 const PROTOCOLS = [
@@ -56,18 +58,23 @@ export const SecurityGroupDialog = ({ group, onClose }: SecurityGroupDialogProps
     schema: securityGroupKind.createSchema,
     defaultValues: toGroupDraft(group),
     toInput: toGroupInput,
-    check: ({ labels, isForAllVms, spec }) => ({
-      labels: validateLabelText(labels),
-      // The API applies an empty selector to all VMs, which must not happen because a user forgot the field.
-      'spec.selector': isForAllVms || spec.selector.trim() ? null : 'Enter a selector, or apply the group to all VMs.',
-    }),
+    check: (draft) => ({ labels: validateLabelText(draft.labels), ...checkVmChoice(draft) }),
   });
   const qualify = useToFullName();
+  const choice = useVmChoice('security-group', group);
   const save = useComputeMutation({
     run: (input: ReturnType<typeof toGroupInput>, idempotency) =>
-      group
-        ? api.securityGroups.update.mutate(toUpdateInput(group, input), idempotency)
-        : api.securityGroups.create.mutate(withFullName(input, qualify), idempotency),
+      choice.save(
+        {
+          name: group?.metadata.fullName ?? qualify(input.metadata.name),
+          selector: input.spec.selector,
+          ...idempotency,
+        },
+        () =>
+          group
+            ? api.securityGroups.update.mutate(toUpdateInput(group, input), idempotency)
+            : api.securityGroups.create.mutate(withFullName(input, qualify), idempotency),
+      ),
     onSuccess: onClose,
   });
   return (
@@ -77,19 +84,14 @@ export const SecurityGroupDialog = ({ group, onClose }: SecurityGroupDialogProps
       description="The rules take effect immediately, also on running VMs."
       verb={group ? 'Save' : 'Create'}
       icon={Shield}
+      disabledReason={values.vmMode === 'picked' && !choice.vms ? 'The VMs are not loaded yet.' : null}
       mutation={save}
       errorTitle="Failed to save the security group"
       onSubmit={(input) => save.mutate(input)}
       onClose={onClose}
     >
       {group === null && <NameField control={control} name="name" />}
-      {!values.isForAllVms && (
-        <FormText control={control} name="spec.selector" label="VM selector" placeholder="app=web" required mono />
-      )}
-      <FormCheckbox control={control} name="isForAllVms">
-        Apply to all VMs
-      </FormCheckbox>
-      <SelectorPreview selector={values.isForAllVms ? '' : values.spec.selector.trim() || null} />
+      <VmChoiceFields {...choice} />
       {DIRECTIONS.map((direction) => (
         <DirectionFields key={direction} direction={direction} />
       ))}

@@ -4,6 +4,7 @@ import type { SecurityGroup } from '@quorate/core/api/security-groups';
 import type { RulePeer, SecurityRule } from '@quorate/core/networks/security-rules';
 import { toList, toOptional } from '../../components/form/form-rules';
 import { toLabels, toMetadataDraft } from '../../components/form/label-draft';
+import { getVmMode, toSelector } from '../../components/form/vm-choice-draft';
 
 /** `peer` is the CIDR block, selector or load balancer name, for the peer types that have a value. */
 type RuleDraft = {
@@ -33,19 +34,24 @@ export const hasPorts = (protocol: SecurityRule['protocol']): boolean => protoco
  */
 export const toGroupDraft = (group: SecurityGroup | null) => {
   const { selector, inbound, outbound } = group?.spec ?? NEW_SPEC;
+  const vmMode = getVmMode('security-group', group);
   return {
     ...toMetadataDraft(group?.metadata),
-    isForAllVms: group !== null && selector.trim() === '',
+    vmMode,
     isRestricted: { inbound: inbound !== null, outbound: outbound !== null },
-    spec: { selector, inbound: (inbound ?? []).map(toRuleDraft), outbound: (outbound ?? []).map(toRuleDraft) },
+    spec: {
+      selector: vmMode === 'selector' ? selector : '',
+      inbound: (inbound ?? []).map(toRuleDraft),
+      outbound: (outbound ?? []).map(toRuleDraft),
+    },
   };
 };
 
 /** Converts the form values to the input of `securityGroups.create`. Hidden fields are ignored. */
-export const toGroupInput = ({ name, labels, description, isForAllVms, isRestricted, spec }: GroupDraft) => ({
+export const toGroupInput = ({ name, labels, description, vmMode, isRestricted, spec }: GroupDraft) => ({
   metadata: { name, labels: toLabels(labels), description },
   spec: {
-    selector: isForAllVms ? '' : spec.selector.trim(),
+    selector: toSelector('security-group', { name, vmMode, spec }),
     inbound: isRestricted.inbound ? spec.inbound.map(toRule) : null,
     outbound: isRestricted.outbound ? spec.outbound.map(toRule) : null,
   },

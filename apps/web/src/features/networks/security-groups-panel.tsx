@@ -1,11 +1,16 @@
 'use client';
 
 import type { SecurityGroup } from '@quorate/core/api/security-groups';
+import { getEnforcementWarning } from '@quorate/core/networks/enforcement';
 import { type Direction, formatSecurityRule, type SecurityRule } from '@quorate/core/networks/security-rules';
+import { hasPickedVms } from '@quorate/core/resources/membership';
 import { Shield } from 'lucide-react';
-import { VmLinks } from '../../components/compute-components';
+import { CellLine, CellWarning, MetadataMark } from '../../components/cell-parts';
+import { LINK_CLASSES } from '../../components/compute-components';
+import { Help } from '../../components/help';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
+import { PageLink } from '../../components/page-link';
 import { CreateInProject } from '../../components/project-components';
 import { useSecurityGroups } from '../../lib/compute-queries';
 import { formatPlural } from '../../lib/format';
@@ -14,51 +19,40 @@ import { useOpenDialog } from '../../lib/use-query-params';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { WarningText } from '../../ui/warning-text';
-import { EnforcementWarning } from './enforcement-warning';
-import {
-  CreateButton,
-  DeleteDialog,
-  DescriptionAndLabels,
-  EditMenu,
-  matchesResource,
-  type OpenDialog,
-  SelectorLink,
-  useShowMore,
-} from './network-components';
+import { CreateButton, DeleteDialog, EditMenu, matchesResource, type OpenDialog } from './network-components';
 import { SecurityGroupDialog } from './security-group-dialog';
 
-const VISIBLE_WARNINGS = 3;
+const MAX_WARNINGS = 5;
+const HELP =
+  'A VM without a group accepts all traffic from its network. The rules of all groups of a VM are combined, and replies are always allowed.';
+
+const describeRules = (rules: readonly SecurityRule[] | null, direction: Direction): string => {
+  if (rules === null) return 'Not restricted';
+  const describe = (rule: SecurityRule): string =>
+    formatSecurityRule(rule, direction) + (rule.description ? ` (${rule.description})` : '');
+  return rules.map(describe).join('; ') || 'Nothing allowed';
+};
 
 const COLUMNS: readonly Column<SecurityGroup>[] = [
   {
     header: 'Name',
-    cell: (group) => (
-      <>
-        <span className="font-semibold">{group.metadata.fullName}</span>
-        <DescriptionAndLabels metadata={group.metadata} />
-      </>
+    cell: ({ metadata, status }) => (
+      <CellLine>
+        {metadata.fullName}
+        <MetadataMark metadata={metadata} />
+        <CellWarning text={getEnforcementWarning(status)} />
+      </CellLine>
     ),
     sortValue: (group) => group.metadata.fullName,
   },
   {
-    header: 'Applies to',
-    cell: (group) => <SelectorLink selector={group.spec.selector} />,
-    sortValue: (group) => group.spec.selector,
-  },
-  { header: 'Inbound', cell: (group) => <RuleList rules={group.spec.inbound} direction="inbound" /> },
-  { header: 'Outbound', cell: (group) => <RuleList rules={group.spec.outbound} direction="outbound" /> },
-  {
     header: 'VMs',
-    cell: (group) => (
-      <>
-        <MatchedVms vms={group.status.vms} />
-        <EnforcementWarning status={group.status} />
-      </>
-    ),
+    cell: (group) => <MatchedVms group={group} />,
     sortValue: (group) => group.status.vms.length,
     isDescendingFirst: true,
   },
+  { header: 'Inbound', truncate: 'wide', cell: ({ spec }) => describeRules(spec.inbound, 'inbound') },
+  { header: 'Outbound', truncate: 'normal', cell: ({ spec }) => describeRules(spec.outbound, 'outbound') },
 ];
 
 /** Lists the security groups with their rules and the VMs that they apply to. */
@@ -70,18 +64,11 @@ export const SecurityGroupsPanel = () => {
   const groups = (query.data?.items ?? []).filter(({ metadata, spec, status }) =>
     matchesResource(search, metadata, [spec.selector, ...status.vms.map(({ name }) => name)]),
   );
-  const empty = (
-    <Empty icon={Shield} title="No security groups">
-      <p>
-        A VM without a security group accepts all traffic from its own network. Create a group to allow only specific
-        connections.
-      </p>
-    </Empty>
-  );
+  const empty = <Empty icon={Shield} title="No security groups" />;
   return (
     <Panel
       title="Security groups"
-      note="The rules of all groups of a VM are combined. Replies are always allowed."
+      note={<Help topic="security groups" text={HELP} to="guides/security-groups" />}
       actions={<CreateButton kind="securityGroups" onClick={() => setDialog({ action: 'create' })} />}
       flush
     >
@@ -121,42 +108,19 @@ export const SecurityGroupsPanel = () => {
   );
 };
 
-const RuleList = ({
-  rules,
-  direction,
-}: {
-  readonly rules: readonly SecurityRule[] | null;
-  readonly direction: Direction;
-}) => {
-  if (rules === null) return <span className="text-soft">Not restricted</span>;
-  if (rules.length === 0) return 'Nothing allowed';
-  const descriptions = new Map(rules.map((rule) => [formatSecurityRule(rule, direction), rule.description]));
+const MatchedVms = ({ group }: { readonly group: SecurityGroup }) => {
+  const { spec, status } = group;
+  const warnings = status.vms.flatMap(({ name, warning }) => (warning === null ? [] : `${name}: ${warning}`));
+  const more = warnings.length > MAX_WARNINGS ? ` (and ${warnings.length - MAX_WARNINGS} more VMs)` : '';
   return (
-    <ul className="text-xs leading-5 max-sm:wrap-anywhere">
-      {[...descriptions].map(([text, description]) => (
-        <li key={text}>
-          <span className="font-mono">{text}</span> {description && <span className="text-soft">({description})</span>}
-        </li>
-      ))}
-    </ul>
-  );
-};
-
-const MatchedVms = ({ vms }: Pick<SecurityGroup['status'], 'vms'>) => {
-  const { visible, moreButton } = useShowMore(
-    vms.filter(({ warning }) => warning !== null),
-    VISIBLE_WARNINGS,
-    'warnings',
-  );
-  return (
-    <div className="flex max-w-64 flex-col gap-1">
-      <VmLinks names={vms.map(({ name }) => name)} />
-      {visible.map(({ name, warning }) => (
-        <WarningText key={name}>
-          {name}: {warning}
-        </WarningText>
-      ))}
-      {moreButton}
-    </div>
+    <CellLine>
+      <PageLink
+        href={`/vms?selector=${encodeURIComponent(spec.selector)}`}
+        className={`max-w-44 truncate ${LINK_CLASSES}`}
+      >
+        {status.vms.length} ({hasPickedVms('security-group', group) ? 'selected' : spec.selector.trim() || 'all'})
+      </PageLink>
+      <CellWarning text={warnings.slice(0, MAX_WARNINGS).join('; ') + more} />
+    </CellLine>
   );
 };

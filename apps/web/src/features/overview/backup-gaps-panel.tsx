@@ -19,7 +19,7 @@ export const BackupGapsPanel = () => {
   const hasGaps = report !== null && report.vms.withoutBackup > 0;
   const viewAll = (
     <PageLink
-      href={`/vm-backups?tab=coverage${hasGaps ? '&without=verified-backup' : ''}`}
+      href={`/backups?tab=policies${hasGaps ? '&without=verified-backup' : ''}`}
       className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink"
     >
       Coverage
@@ -64,7 +64,7 @@ const BackupGaps = ({ report: { vms, backupGaps } }: { readonly report: SafetyRe
         <p className="flex flex-wrap justify-between gap-x-3 border-t border-line px-4 py-2 text-xs leading-6 text-soft">
           {vms.withoutBackup > listed.length && <span>and {formatCount(vms.withoutBackup - listed.length)} more</span>}
           {lacksPolicy && (
-            <PageLink href="/vm-backups?tab=policies&new=1" className={LINK_CLASSES}>
+            <PageLink href="/backups?tab=policies&new=1" className={LINK_CLASSES}>
               Create a backup policy
             </PageLink>
           )}

@@ -73,14 +73,14 @@ describe('getRecoveryStage and secondsToWait', () => {
     ['the quorum is lost', {}, 'lost'],
     ['a recovery failed', { recovery: { ...recovery, outcome: 'failed' } }, 'lost'],
     ['a recovery was requested', { recovery: { ...recovery, outcome: 'open', phase: null } }, 'in-progress'],
-    ['this replica runs as the only voter', { lostForMs: null, generation: 2, recovery }, 'recovered'],
-    ['the recovered replica has restarted and is not serving yet', { generation: 2, recovery }, 'recovered'],
+    ['this host runs as the only voter', { lostForMs: null, generation: 2, recovery }, 'recovered'],
+    ['the recovered host has restarted and is not serving yet', { generation: 2, recovery }, 'recovered'],
     [
       'replicas have joined since the recovery',
       { lostForMs: null, generation: 2, recovery: { ...recovery, isPast: true } },
       'has-quorum',
     ],
-    ['quorum is lost again after replicas joined', { generation: 2, recovery: { ...recovery, isPast: true } }, 'lost'],
+    ['quorum is lost again after hosts joined', { generation: 2, recovery: { ...recovery, isPast: true } }, 'lost'],
     ['the quorum of a later generation is lost', { generation: 3, recovery }, 'lost'],
   ] as const)('%s', (_title, overrides, stage) => {
     expect(getRecoveryStage(status(overrides))).toBe(stage);
@@ -95,19 +95,14 @@ describe('getRecoveryStage and secondsToWait', () => {
 
 describe('describeSurvivor', () => {
   it.each([
-    ['this replica', { isSelf: true, name: 'n1' }, 'This replica', null],
-    [
-      'this replica when another has a newer log',
-      { isSelf: true, name: 'n9' },
-      'This replica',
-      'n1 has a more recent Raft log.',
-    ],
+    ['this host', { isSelf: true, name: 'n1' }, 'This host', null],
+    ['this host when another has a newer log', { isSelf: true, name: 'n9' }, 'This host', 'n1 has more recent data.'],
     ['an unreachable member', {}, 'Unreachable', null],
     [
       'a running member',
       { report, reachableAddresses: ['https://n2:8443'] },
       'Running',
-      'This replica will be stopped and must rejoin after the recovery.',
+      'This host will be stopped and must rejoin after the recovery.',
     ],
     [
       'a member that reports quorum',
@@ -119,13 +114,13 @@ describe('describeSurvivor', () => {
       'a member that responds only on its peer port',
       { reachableAddresses: ['https://n2:2380'] },
       'Reachable',
-      'Stop this replica before you start the recovery.',
+      'Stop this host before you start the recovery.',
     ],
     [
       'a member of a later generation',
       { generation: 2, reachableAddresses: ['https://n2:8443'] },
-      'Generation 2',
-      'The cluster has already been recovered without this replica.',
+      'Already recovered',
+      'The cluster has already been recovered without this host.',
     ],
   ] as const)('%s', (_title, overrides, label, detail) => {
     expect(
@@ -143,7 +138,7 @@ describe('describeSurvivor', () => {
 describe('getRecoveryDisabledReason', () => {
   const blocker = {
     id: 'log',
-    detail: 'n2 has a more recent Raft log',
+    detail: 'n2 has more recent data',
     fix: 'Run the recovery on n2 instead.',
     verdict: 'warn',
   } as const;

@@ -45,26 +45,26 @@ export const describeSurvivor = (
   if (isSelf)
     return {
       tone: 'info',
-      label: 'This replica',
-      detail: name === plan.mostRecent ? null : `${plan.mostRecent} has a more recent Raft log.`,
+      label: 'This host',
+      detail: name === plan.mostRecent ? null : `${plan.mostRecent} has more recent data.`,
     };
   if (generation !== null && generation > plan.fromGeneration)
     return {
       tone: 'critical',
-      label: `Generation ${generation}`,
-      detail: 'The cluster has already been recovered without this replica.',
+      label: 'Already recovered',
+      detail: 'The cluster has already been recovered without this host.',
     };
   if (report !== null && rejectionReason === null)
     return {
       tone: 'warning',
       label: 'Running',
-      detail: 'This replica will be stopped and must rejoin after the recovery.',
+      detail: 'This host will be stopped and must rejoin after the recovery.',
     };
   if (reachableAddresses.length > 0)
     return {
       tone: 'critical',
       label: 'Reachable',
-      detail: rejectionReason ?? 'Stop this replica before you start the recovery.',
+      detail: rejectionReason ?? 'Stop this host before you start the recovery.',
     };
   return { tone: 'neutral', label: 'Unreachable', detail: null };
 };

@@ -44,12 +44,12 @@ export const RecoveryConfirm = ({ status, plan, currentUser }: RecoveryConfirmPr
     >
       <ul aria-label="Consequences" className="flex max-w-prose list-disc flex-col gap-1 pl-5">
         <li>
-          {plan.memberName} keeps all of its data and becomes the only voter of a new cluster generation (
-          {plan.toGeneration}). The cluster cannot tolerate a failure until you add replicas.
+          {plan.memberName} keeps all of its data and becomes the only voter. The cluster cannot tolerate a failure
+          until you add hosts.
         </li>
         <li>
-          If replicas of generation {plan.fromGeneration} come back online and reach {plan.memberName}, they stop
-          automatically and must rejoin the cluster.
+          If the other hosts come back online and reach {plan.memberName}, they stop automatically and must rejoin the
+          cluster.
         </li>
         <li>{describeOldQuorumRisk(plan.memberName)}</li>
         <li>{describeDisarmedHostRisk(plan.memberName)}</li>

@@ -14,7 +14,7 @@ export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) 
   <>
     {plan.losses.length === 0 ? (
       <Notice tone="ok" title="No acknowledged writes will be lost">
-        <p className="text-soft">The missing voters could not have committed a write without the surviving replicas.</p>
+        <p className="text-soft">The missing voters could not have committed a write without the surviving hosts.</p>
       </Notice>
     ) : (
       <Notice tone="warning" title="Possible data loss">
@@ -23,14 +23,14 @@ export const RecoveryLosses = ({ plan }: { readonly plan: RecoveryPlanOutput }) 
             <TextWithTimes text={capitalizeSentence(loss)} />
           </p>
         ))}
-        <p className="text-soft">All writes in the Raft log of {plan.memberName} are preserved.</p>
+        <p className="text-soft">All writes that {plan.memberName} has are preserved.</p>
       </Notice>
     )}
     {plan.replicasToStop.length > 0 && (
       <Notice tone="warning" title={`${formatList(plan.replicasToStop)} will be stopped`}>
         <p className="text-soft">
-          Each of these replicas confirms that there is no quorum before it stops. Its data will be moved to the
-          set-aside directory. After the recovery, join each replica to the cluster again.
+          Each of these hosts confirms that there is no quorum before it stops. Its data will be moved to the set-aside
+          directory. After the recovery, join each host to the cluster again.
         </p>
       </Notice>
     )}

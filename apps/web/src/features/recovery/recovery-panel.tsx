@@ -2,26 +2,27 @@
 
 import { useQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';
+import { Help } from '../../components/help';
 import type { CurrentUser } from '../../components/page-context';
-import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
+import { StatusLabel } from '../../ui/status-label';
 import { getRecoveryStage } from './describe-recovery';
 import { recoveryStatusQuery } from './recovery-queries';
 import { RecoveryWizard } from './recovery-wizard';
 
 /**
- * The content of the Disaster recovery page. It shows the quorum recovery wizard, or a note that no recovery is needed
+ * Shows the quorum recovery wizard, or a note that no recovery is needed
  * if the cluster has quorum.
  */
 export const RecoveryPanel = ({ currentUser }: { readonly currentUser: CurrentUser }) => {
   const query = useQuery(recoveryStatusQuery(useTRPC()));
   const status = query.data;
   if (!status) {
-    if (!query.isError) return <Skeleton className="h-64 w-full" />;
+    if (!query.isError) return <Skeleton className="h-20 w-full" />;
     return (
       <FailureNotice
         failure={toApiFailure(query.error)}
@@ -45,26 +46,11 @@ export const RecoveryPanel = ({ currentUser }: { readonly currentUser: CurrentUs
   );
 };
 
-const linkClasses = 'font-medium text-accent underline underline-offset-4';
+const HELP =
+  'If half or more of the control plane hosts are permanently lost, this page recovers the cluster from one that remains.';
 
 const HasQuorumPanel = () => (
-  <Panel title="The cluster has quorum">
-    <div className="flex max-w-prose flex-col gap-2 text-soft">
-      <p>
-        No recovery is needed. Use this page only if half or more of the voters are permanently lost, together with
-        their disks.
-      </p>
-      <p>
-        To prepare, you can{' '}
-        <PageLink href="/" className={linkClasses}>
-          see what happens if a host fails
-        </PageLink>{' '}
-        and{' '}
-        <PageLink href="/backups" className={linkClasses}>
-          check that your backups are verified
-        </PageLink>
-        . To return to an earlier state, restore a cluster backup.
-      </p>
-    </div>
+  <Panel title="Cluster recovery" note={<Help topic="cluster recovery" text={HELP} to="troubleshooting/lost-quorum" />}>
+    <StatusLabel tone="ok">The cluster has quorum. No recovery is needed.</StatusLabel>
   </Panel>
 );

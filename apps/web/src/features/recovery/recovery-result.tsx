@@ -19,15 +19,14 @@ export const RecoveryResult = ({ status }: { readonly status: RecoveryStatus }) 
         <p className="text-soft">
           The cluster cannot tolerate a failure now.{' '}
           <PageLink href="/join" className="font-medium text-accent underline underline-offset-4">
-            Add two replicas
+            Add two hosts
           </PageLink>{' '}
-          on new or wiped hosts. To rejoin an old replica, run{' '}
+          on new or wiped hosts. To rejoin an old host, run{' '}
           <code className="font-mono text-xs">quorated join --invite qri_… --force</code>.
         </p>
       </Notice>
       {recovery !== null && (
         <dl className="grid grid-cols-2 gap-x-4 gap-y-2.5 tabular-nums sm:grid-cols-4">
-          <Fact name="Generation">{recovery.toGeneration}</Fact>
           <Fact name="Keys">
             {recovery.verification === null ? 'Unknown' : formatCount(recovery.verification.keys)}
           </Fact>
@@ -36,7 +35,7 @@ export const RecoveryResult = ({ status }: { readonly status: RecoveryStatus }) 
           </Fact>
           <Fact name="Original data">
             <span className="font-mono text-xs wrap-anywhere">
-              {recovery.folder === null ? 'Not on this replica' : `set-aside/${recovery.folder}`}
+              {recovery.folder === null ? 'Not on this host' : `set-aside/${recovery.folder}`}
             </span>
           </Fact>
         </dl>

@@ -42,7 +42,7 @@ export const RecoveryWizard = ({ status, stage, isUnreachable, currentUser }: Re
   return (
     <Panel title={`Recover the cluster from ${status.name}`}>
       <ol aria-label="Recovery" className="flex flex-col gap-6">
-        <WizardStep number={1} title="Check the surviving replicas" state={planningStepState}>
+        <WizardStep number={1} title="Check the surviving hosts" state={planningStepState}>
           {isAwaitingConfirmation && (
             <SurvivorsStep plan={plan} failure={query.isError ? toApiFailure(query.error) : null} />
           )}
@@ -54,10 +54,7 @@ export const RecoveryWizard = ({ status, stage, isUnreachable, currentUser }: Re
         <WizardStep number={3} title="Confirm" state={planningStepState}>
           {plan && <RecoveryConfirm status={status} plan={plan} currentUser={currentUser} />}
           {!isAwaitingConfirmation && status.recovery && (
-            <p className="text-soft">
-              Confirmed by {status.recovery.by}. The cluster generation changes from {status.recovery.fromGeneration} to{' '}
-              {status.recovery.toGeneration}.
-            </p>
+            <p className="text-soft">Confirmed by {status.recovery.by}.</p>
           )}
         </WizardStep>
         <WizardStep
@@ -69,7 +66,7 @@ export const RecoveryWizard = ({ status, stage, isUnreachable, currentUser }: Re
             <RecoveryProgress recovery={status.recovery} name={status.name} isUnreachable={isUnreachable} />
           )}
         </WizardStep>
-        <WizardStep number={5} title="Add replicas" state={stage === 'recovered' ? 'active' : 'waiting'}>
+        <WizardStep number={5} title="Add hosts" state={stage === 'recovered' ? 'active' : 'waiting'}>
           {stage === 'recovered' && <RecoveryResult status={status} />}
         </WizardStep>
       </ol>
@@ -87,16 +84,12 @@ type SurvivorsStepProps = {
 const SurvivorsStep = ({ plan, failure }: SurvivorsStepProps) => (
   <>
     <p className="max-w-prose text-soft">
-      If a replica is only powered off or partitioned, start or reconnect it instead. Quorum then returns automatically,
+      If a host is only powered off or partitioned, start or reconnect it instead. Quorum then returns automatically,
       and no data is lost.
     </p>
     {!plan && !failure && <Skeleton className="h-28 w-full" />}
     {failure && (
-      <FailureNotice
-        failure={failure}
-        errorTitle="Failed to load the status of the surviving replicas"
-        tone="warning"
-      />
+      <FailureNotice failure={failure} errorTitle="Failed to load the status of the surviving hosts" tone="warning" />
     )}
     {plan && <SurvivorList plan={plan} />}
   </>

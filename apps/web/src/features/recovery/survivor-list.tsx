@@ -9,7 +9,7 @@ import { describeSurvivor } from './describe-recovery';
 /** Lists every member for the quorum recovery wizard, with its reachability and the position of its Raft log. */
 export const SurvivorList = ({ plan }: { readonly plan: RecoveryPlanOutput }) => (
   <ul
-    aria-label="Replica status"
+    aria-label="Host status"
     className="grid grid-cols-1 gap-px overflow-hidden rounded-lg border border-line bg-line md:grid-cols-2 xl:grid-cols-3"
   >
     {plan.members.map((survivor) => (
@@ -38,7 +38,7 @@ const SurvivorItem = ({ survivor, plan }: { readonly survivor: Survivor; readonl
         <p className="font-mono text-xs text-soft wrap-anywhere">{reachableAddresses.join(' ')}</p>
       )}
       {report === null ? (
-        <p className="text-soft">The state of this replica's data is unknown.</p>
+        <p className="text-soft">The state of this host's data is unknown.</p>
       ) : (
         <dl className="grid grid-cols-2 gap-x-4 gap-y-2 tabular-nums">
           <Fact name="Last log term and index">

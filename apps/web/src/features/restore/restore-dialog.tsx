@@ -132,7 +132,7 @@ const PlanStep = ({ plan, error }: { readonly plan: RestorePlan | null; readonly
 const PlanSkeleton = () => (
   <>
     <p role="status" className="text-soft">
-      Checking all replicas and comparing the backup with the live data…
+      Checking all hosts and comparing the backup with the live data…
     </p>
     <Skeleton className="h-40" />
   </>

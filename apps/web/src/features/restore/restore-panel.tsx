@@ -64,15 +64,13 @@ export const RestorePanel = ({ restore, isUnreachable }: RestorePanelProps) => {
           </p>
           <p className="text-xs text-soft wrap-anywhere">
             Requested by {restore.by} on {restore.coordinator} at <TimeText at={restore.startedAt} />
-            {isFinished && `. Duration: ${formatRestoreDuration(restore)}`}. Cluster generation:{' '}
-            {restore.fromGeneration}
-            {stage === 'aborted' ? ' (unchanged).' : ` → ${restore.toGeneration}.`} Restore ID: {restore.id}.
+            {isFinished && `. Duration: ${formatRestoreDuration(restore)}`}. Restore ID: {restore.id}.
           </p>
         </div>
         {isUnreachable && !isFinished && (
           <Notice tone="info" role="status" title="No host is responding">
             <p>
-              All replicas are restarting. The dashboard will reconnect automatically. You may have to sign in again,
+              All hosts are restarting. The dashboard will reconnect automatically. You may have to sign in again,
               because a restore revokes all sessions.
             </p>
           </Notice>
@@ -127,7 +125,7 @@ const Steps = ({ restore, stage }: RestoreStageProps) => (
       {stage === 'prepare' && (
         <>
           <p className="text-soft">
-            The live data is not changed in this step. You can abort the restore until all replicas are prepared.
+            The live data is not changed in this step. You can abort the restore until all hosts are prepared.
           </p>
           <Replicas restore={restore} stage={stage} />
         </>
@@ -137,8 +135,8 @@ const Steps = ({ restore, stage }: RestoreStageProps) => (
       {stage === 'switch' && (
         <>
           <p className="text-soft">
-            Every replica restarts with the prepared data. Writes are unavailable until a majority of the voters is
-            running again. An offline replica switches when it reconnects.
+            Every host restarts with the prepared data. Writes are unavailable until a majority of the voters is running
+            again. An offline host switches when it reconnects.
           </p>
           <Replicas restore={restore} stage={stage} />
         </>
@@ -153,7 +151,7 @@ const Steps = ({ restore, stage }: RestoreStageProps) => (
 );
 
 const Replicas = ({ restore, stage }: RestoreStageProps): ReactNode => (
-  <ul aria-label="Replicas" className="flex flex-col divide-y divide-line rounded-xl border border-line">
+  <ul aria-label="Hosts" className="flex flex-col divide-y divide-line rounded-xl border border-line">
     {restore.replicas.map((replica) => {
       const { tone, label } = describeReplica(replica, stage);
       return (
@@ -209,7 +207,7 @@ const AbortDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; re
       onClose={onClose}
     >
       <p>
-        No data has been changed yet. Every replica discards the prepared data and keeps running with its current data.
+        No data has been changed yet. Every host discards the prepared data and keeps running with its current data.
       </p>
     </ConfirmDialog>
   );
@@ -240,7 +238,7 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
       <RestoreBlockers />
       <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
         <li>
-          Every replica returns to the data it had immediately before{' '}
+          Every host returns to the data it had immediately before{' '}
           {restore.kind === 'undo' ? 'the undo' : 'the restore'} started.
         </li>
         <li>
@@ -251,7 +249,7 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
           roll it back in the review that follows.
         </li>
         <li>All sessions are revoked. Current passwords stay valid, and revoked credentials stay revoked.</li>
-        <li>Writes are unavailable for a few seconds while the replicas restart.</li>
+        <li>Writes are unavailable for a few seconds while the hosts restart.</li>
       </ul>
       {error && <FailureNotice tone="warning" failure={toApiFailure(error)} errorTitle="Failed to list the changes" />}
       {!error && plan === undefined && <Skeleton className="h-16" />}

@@ -15,7 +15,7 @@ const CHECK_TITLES = {
   ca: 'Cluster CA',
   quorum: 'Quorum',
   joins: 'Joins',
-  replica: 'Replica',
+  replica: 'Host',
   changes: 'List of changes',
 };
 
@@ -30,7 +30,7 @@ export const RestorePlanView = ({ plan }: { readonly plan: RestorePlan }) => (
     <p>
       The data on {formatList(plan.replicas)} will be replaced with the backup from <TimeText at={plan.takenAt} />
       {plan.revision === null ? '' : `, revision ${plan.revision}`} ({formatBytes(plan.sizeBytes)} on{' '}
-      {formatPlural(plan.replicas.length, 'replica')}).
+      {formatPlural(plan.replicas.length, 'host')}).
     </p>
     <CheckList label="Checks" checks={plan.checks} titles={CHECK_TITLES} />
     {plan.preview !== null && (

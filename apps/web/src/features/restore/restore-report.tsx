@@ -37,7 +37,7 @@ export const RestoreReport = ({
         <li>All sessions were revoked. Users sign in with their current passwords.</li>
         <li>
           {restore.canUndo
-            ? 'Every replica keeps its previous data until the next restore, so you can undo this operation.'
+            ? 'Every host keeps its previous data until the next restore, so you can undo this operation.'
             : 'The previous data is no longer available, so this operation cannot be undone.'}
         </li>
       </ul>

@@ -84,8 +84,8 @@ const AwaitedNodes = ({ names }: { readonly names: readonly string[] }) => {
   const { disabledReasonFor } = usePageContext();
   const [confirmed, setConfirmed] = useState<string | null>(null);
   return (
-    <Notice tone="warning" title="These nodes have not reported their VMs">
-      <p>Reconnect each node, or power it off and confirm that.</p>
+    <Notice tone="warning" title="These hosts have not reported their VMs">
+      <p>Reconnect each host, or power it off and confirm that.</p>
       <div className="flex flex-wrap gap-2 pt-1">
         {names.map((name) => (
           <Button
@@ -126,7 +126,7 @@ const AcceptDialog = ({ review, rollBack, onClose }: AcceptProps) => {
         <p>{`You roll back ${rolledBack} of ${review.counts.decisions}. The others keep their newer state.`}</p>
       )}
       <p>
-        When all nodes have reported, the hold ends. Nodes then apply the recorded network rules, and failover,
+        When all hosts have reported, the hold ends. Hosts then apply the recorded network rules, and failover,
         schedules and jobs resume.
       </p>
     </ConfirmDialog>

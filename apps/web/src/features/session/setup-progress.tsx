@@ -119,7 +119,7 @@ const RecoveryNextSteps = ({ isFinished }: { readonly isFinished: boolean }) => 
       fingerprint. Then sign in as a user of the restored cluster, and restore the VMs.
     </p>
     {/* Only a page load lets the user accept the new certificate. */}
-    <a href={toHref('/vm-backups?tab=site')} className={LINK_CLASSES}>
+    <a href={toHref('/recovery')} className={LINK_CLASSES}>
       Continue to site recovery
     </a>
   </>

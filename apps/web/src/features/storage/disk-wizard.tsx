@@ -102,7 +102,7 @@ const SelectDisksStep = ({ title, isSetup, status, replaces, previous, onNext, o
   const lacksHosts = plan !== undefined && isFirstSetup && hosts.length < MIN_HOSTS;
   const advice = isSetup
     ? 'Select at least one disk on each of three hosts. SSDs of the same size work best.'
-    : 'Select a disk on a storage host, or on another node to add that host.';
+    : 'Select a disk on a storage host, or on another host to add it.';
   return (
     <FormDialog
       form={form}
@@ -150,7 +150,7 @@ const SelectDisksStep = ({ title, isSetup, status, replaces, previous, onNext, o
             label="Storage network (optional)"
             mono
             placeholder="10.1.0.0/24"
-            hint="A separate network for Ceph. Every node needs an address in it. It cannot be changed later."
+            hint="A separate network for Ceph. Every host needs an address in it. It cannot be changed later."
           />
         </>
       )}

@@ -20,8 +20,8 @@ type PoolInput = z.input<typeof poolKind.createSchema | typeof poolKind.updateSc
 
 const TYPE_OPTIONS = Object.entries(POOL_TYPES).map(([value, { label }]) => ({ value, label }));
 const DESCRIPTIONS: Record<PoolType, string> = {
-  dir: 'Quorate checks that each node can write to the directory. For a shared pool, Quorate also checks that all nodes see the same files and that file locking works between them.',
-  rbd: 'Quorate checks that each node can write to the Ceph pool and can blocklist a client, which high availability (HA) requires.',
+  dir: 'Quorate checks that each host can write to the directory. For a shared pool, Quorate also checks that all hosts see the same files and that file locking works between them.',
+  rbd: 'Quorate checks that each host can write to the Ceph pool and can blocklist a client, which high availability (HA) requires.',
 };
 
 const toCephInput = ({ monitors, user, secret }: Record<'monitors' | 'user' | 'secret', string>) => ({
@@ -64,7 +64,7 @@ const DirectoryFields = ({ control }: FieldsProps) => (
       mono
       required
       placeholder="/srv/vms"
-      hint="The directory must exist on each selected node and be writable by Quorate."
+      hint="The directory must exist on each selected host and be writable by Quorate."
     />
     <FormCheckbox control={control} name="shared">
       Shared storage, such as NFS or CephFS
@@ -139,14 +139,14 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
       form={form}
       title={
         pool
-          ? `${pool.spec.ceph ? 'Edit' : 'Select nodes for'} storage pool ${pool.metadata.fullName}`
+          ? `${pool.spec.ceph ? 'Edit' : 'Select hosts for'} storage pool ${pool.metadata.fullName}`
           : 'Create storage pool'
       }
       description={DESCRIPTIONS[values.type]}
       verb={pool ? 'Check and save' : 'Check and create'}
       icon={HardDrive}
       rule="admin"
-      disabledReason={nodes.length === 0 ? 'Select at least one node.' : null}
+      disabledReason={nodes.length === 0 ? 'Select at least one host.' : null}
       mutation={save}
       errorTitle={pool ? 'Failed to update the storage pool' : 'Failed to create the storage pool'}
       onSubmit={(input) => save.mutate(input)}
@@ -161,14 +161,14 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
       )}
       {values.type === 'rbd' && <CephFields control={control} isNew={pool === null} />}
       <fieldset className="flex flex-col gap-2">
-        <legend className="mb-1 text-sm font-medium">Nodes</legend>
+        <legend className="mb-1 text-sm font-medium">Hosts</legend>
         <FormCheckboxList control={control} name="nodes" options={nodeOptions} fallback={aliveNodes} />
       </fieldset>
       {isSharedDirectory && untrustedNodes.length > 0 && (
         <Notice tone="warning" title="This pool cannot store VM backups">
           <p>
-            Root could delete backups on these nodes, which are not trusted: {formatList(untrustedNodes)}. If the pool
-            already holds backups, you can add such a node only after you select “Trust with backups” for it on the
+            Root could delete backups on these hosts, which are not trusted: {formatList(untrustedNodes)}. If the pool
+            already holds backups, you can add such a host only after you select “Trust with backups” for it on the
             Hosts page.
           </p>
         </Notice>
@@ -182,7 +182,6 @@ export const DeletePoolDialog = ({ name, onClose }: { readonly name: string; rea
   return (
     <ConfirmDialog
       title={`Delete storage pool ${name}?`}
-      name={name}
       verb="Delete pool"
       icon={Trash2}
       rule="admin"

@@ -5,6 +5,7 @@ import { sortFullestFirst, USAGE_PARTS } from '@quorate/core/descriptions/pool-u
 import { describeForecast, FORECAST_RANGE, forecastFull } from '@quorate/core/history/forecast';
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useMemo, useState } from 'react';
+import { Help } from '../../components/help';
 import { HostLink } from '../../components/host-link';
 import { ListState } from '../../components/list-state';
 import { useTRPC } from '../../lib/api-context';
@@ -43,13 +44,17 @@ export const PoolUsagePanel = ({ name, node, query }: PoolUsagePanelProps) => {
     fetchNextPage: () => setVisibleCount(visibleCount + NODES_PER_PAGE),
   };
   return (
-    <Panel title="Usage" note="Other includes data that Quorate does not manage, and reserved space." flush>
+    <Panel
+      title="Usage"
+      note={<Help topic="usage" text="Other includes data that Quorate does not manage, and reserved space." />}
+      flush
+    >
       <ListState
         query={pages}
         subject="The usage"
         isEmpty={usage.length === 0}
-        empty={<p className="text-soft">The pool is not available on any node.</p>}
-        loadMoreLabel="Show more nodes"
+        empty={<p className="text-soft">The pool is not available on any host.</p>}
+        loadMoreLabel="Show more hosts"
       >
         <ul className="divide-y divide-line">
           {usage.slice(0, visibleCount).map((entry) => (

@@ -52,8 +52,8 @@ export const PoolView = ({ name, charts }: PoolViewProps) => {
       {nodes.length > 1 && (
         <div className="w-fit">
           <SelectField
-            label="Node"
-            options={[{ value: '', label: 'All nodes' }, ...nodes.map((value) => ({ value, label: value }))]}
+            label="Host"
+            options={[{ value: '', label: 'All hosts' }, ...nodes.map((value) => ({ value, label: value }))]}
             value={node ?? ''}
             onValue={(value) => updateSearchParams({ node: value })}
           />
@@ -62,15 +62,11 @@ export const PoolView = ({ name, charts }: PoolViewProps) => {
       {!data.isComplete && (
         <Notice
           tone="warning"
-          title="The contents may be incomplete, because a node did not respond or has too many volumes to list."
+          title="The contents may be incomplete, because a host did not respond or has too many volumes to list."
         />
       )}
       <PoolUsagePanel name={name} node={node} query={query} />
-      <Panel
-        title="Contents"
-        note={`${formatCount(items.length)} total. Missing volumes are listed first, and then the largest items.`}
-        flush
-      >
+      <Panel title="Contents" note={formatCount(items.length)} flush>
         <ListState
           query={pages}
           subject="The volumes"
@@ -96,19 +92,21 @@ const ItemsTable = ({ items, limit, hasNodes }: ItemsTableProps) => (
     limit={limit}
     getRowId={(item) => `${item.node} ${getItemName(item)}`}
     columns={[
-      { header: 'Item', cell: (item) => <ItemName item={item} />, sortValue: getItemName },
+      { header: 'Item', truncate: 'normal', cell: (item) => <ItemOwner item={item} /> },
+      { header: 'Name', truncate: 'wide', cell: describeItem, sortValue: getItemName },
       {
         ...{ header: 'Space used', align: 'right', isDescendingFirst: true },
-        cell: (item) => <ItemSize item={item} />,
+        cell: ({ sizeBytes }) => sizeBytes !== null && formatBytes(sizeBytes),
         sortValue: ({ sizeBytes }) => sizeBytes,
       },
+      { header: 'In snapshots', align: 'right', cell: describeSnapshots },
       {
         header: 'Virtual size',
         align: 'right',
         cell: (item) => item.kind === 'volume' && item.virtualBytes !== null && formatBytes(item.virtualBytes),
       },
       hasNodes && {
-        header: 'Node',
+        header: 'Host',
         cell: ({ node }) => node !== null && <HostLink name={node} />,
         sortValue: ({ node }) => node,
       },
@@ -124,19 +122,12 @@ const ItemsTable = ({ items, limit, hasNodes }: ItemsTableProps) => (
 
 const getItemName = (item: PoolItem): string => (item.kind === 'volume' ? item.name : `repository ${item.id}`);
 
-const ItemName = ({ item }: { readonly item: PoolItem }) => (
-  <>
-    <ItemOwner item={item} />
-    <span className="block min-w-36 font-mono text-xs wrap-anywhere text-soft">{getItemName(item)}</span>
-    {item.kind === 'volume' && item.base && (
-      <span className="block text-xs wrap-anywhere text-faint">backing file: {item.base}</span>
-    )}
-  </>
-);
+const describeItem = (item: PoolItem): string =>
+  getItemName(item) + (item.kind === 'volume' && item.base ? ` (backing file: ${item.base})` : '');
 
 const ItemOwner = ({ item }: { readonly item: PoolItem }) => {
   if (item.kind === 'repository')
-    return <ClusterLink href="/vm-backups?tab=repositories">VM backups of project {item.project}</ClusterLink>;
+    return <ClusterLink href="/backups?tab=destinations">VM backups of project {item.project}</ClusterLink>;
   if (item.owner === null) return 'Unknown owner';
   const { kind, name } = item.owner;
   return kind === 'vm' ? (
@@ -150,18 +141,8 @@ const ItemOwner = ({ item }: { readonly item: PoolItem }) => {
   );
 };
 
-const ItemSize = ({ item }: { readonly item: PoolItem }) => {
-  const snapshotBytes = item.kind === 'volume' && item.owner?.kind === 'vm' ? item.snapshotBytes : undefined;
-  return (
-    <span className="tabular-nums">
-      <span className="whitespace-nowrap">{item.sizeBytes !== null && formatBytes(item.sizeBytes)}</span>
-      {snapshotBytes !== undefined && (
-        <span className="block text-xs whitespace-normal text-soft">
-          {snapshotBytes === null
-            ? 'including snapshots, which are counted as disks'
-            : `including ${formatBytes(snapshotBytes)} of snapshots`}
-        </span>
-      )}
-    </span>
-  );
+const describeSnapshots = (item: PoolItem): string | null => {
+  const bytes = item.kind === 'volume' && item.owner?.kind === 'vm' ? item.snapshotBytes : undefined;
+  if (bytes === undefined) return null;
+  return bytes === null ? 'unknown' : formatBytes(bytes);
 };

@@ -5,7 +5,9 @@ import { formatDiskIo, formatFileSystem } from '@quorate/core/nodes/pool-file-sy
 import { POOL_TYPES } from '@quorate/core/storage/pool-types';
 import { Plus } from 'lucide-react';
 import { useState } from 'react';
-import { ClusterLink, ComputeFailure, JobNotice, Meter, VmLinks } from '../../components/compute-components';
+import { CellLine, CellWarning, MetadataMark } from '../../components/cell-parts';
+import { ClusterLink, ComputeFailure, JobNotice } from '../../components/compute-components';
+import { Help } from '../../components/help';
 import { useLabelsEditor } from '../../components/labels-editor';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
@@ -20,6 +22,7 @@ import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
+import { ProgressBar } from '../../ui/progress-bar';
 import { StatusLabel } from '../../ui/status-label';
 import { DeletePoolDialog, PoolDialog } from './pool-dialogs';
 
@@ -77,7 +80,7 @@ export const PoolsPanel = ({ name: selected }: { readonly name?: string }) => {
       )}
       <ComputeFailure failure={scan.failure} errorTitle={`Failed to scan storage pool ${scan.variables}`} />
       <ComputeFailure failure={setDefault.failure} errorTitle="Failed to change the default storage pool" />
-      <Panel title={selected ? 'Settings and state' : 'Storage pools'} actions={!selected && createButton} flush>
+      <Panel title={selected ? 'Settings and state' : 'Pools'} actions={!selected && createButton} flush>
         <ListState query={query} subject="The storage pools" isEmpty={pools.length === 0}>
           <DataTable
             label="Storage pools"
@@ -100,40 +103,42 @@ const ScanResultNotice = ({ pool, volumes, discovered, missing, skippedNodes }: 
     role="status"
     title={`Storage pool ${pool} has ${formatPlural(volumes, 'volume')}: ${discovered} new, ${missing} missing`}
   >
-    {skippedNodes.length > 0 && <p>These nodes did not respond and were skipped: {formatList(skippedNodes)}.</p>}
+    {skippedNodes.length > 0 && <p>These hosts did not respond and were skipped: {formatList(skippedNodes)}.</p>}
   </Notice>
 );
 
 const COLUMNS: readonly Column<Pool>[] = [
   {
     header: 'Name',
-    cell: ({ metadata: { name }, spec: { path, default: isDefault } }) => (
-      <>
-        <ClusterLink href={`/storage?name=${name}`}>{name}</ClusterLink>
-        <span className={`block min-w-32 text-xs wrap-anywhere text-soft ${path ? 'font-mono' : ''}`}>
-          {path ?? "in each node's data directory"}
-        </span>
-        {isDefault && <StatusLabel tone="info">Default for new VMs</StatusLabel>}
-      </>
+    cell: ({ metadata, spec }) => (
+      <CellLine>
+        <ClusterLink href={`/storage?name=${metadata.name}`}>{metadata.name}</ClusterLink>
+        {spec.default && <span className="text-soft">(default)</span>}
+        <MetadataMark metadata={metadata} />
+      </CellLine>
     ),
     sortValue: ({ metadata }) => metadata.name,
   },
+  { header: 'State', cell: (pool) => <PoolState {...pool} /> },
   { header: 'Shared', cell: (pool) => <SharingStatus {...pool} />, sortValue: ({ spec }) => spec.shared },
   { header: 'Capacity', cell: (pool) => <PoolCapacity {...pool} /> },
-  { header: 'VMs', cell: ({ status }) => <VmLinks names={status.vms} />, sortValue: ({ status }) => status.vms.length },
+  { header: 'Path', truncate: 'normal', cell: ({ spec }) => spec.path ?? 'Data directory' },
+  {
+    header: 'VMs',
+    align: 'right',
+    cell: ({ status }) => status.vms.length,
+    sortValue: ({ status }) => status.vms.length,
+  },
   {
     header: 'Last scan',
-    cell: ({ status: { lastScan } }) =>
-      lastScan === null ? (
-        <span className="text-faint">never</span>
-      ) : (
-        <>
-          <RelativeTime at={lastScan.at} />
-          <span className={`block text-xs whitespace-nowrap ${lastScan.missing > 0 ? 'text-critical' : 'text-soft'}`}>
-            {lastScan.discovered} new, {lastScan.missing} missing
-          </span>
-        </>
-      ),
+    cell: ({ status: { lastScan } }) => (
+      <CellLine>
+        {lastScan === null ? <span className="text-faint">never</span> : <RelativeTime at={lastScan.at} />}
+        {lastScan !== null && lastScan.missing > 0 && (
+          <StatusLabel tone="critical">{lastScan.missing} missing</StatusLabel>
+        )}
+      </CellLine>
+    ),
     sortValue: ({ status }) => status.lastScan?.at,
   },
 ];
@@ -142,7 +147,7 @@ const PoolMenu = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: 
   const { disabledReasonFor } = usePageContext();
   const { name, isBuiltIn } = pool.metadata;
   const editDisabledReason =
-    disabledReasonFor('admin') ?? (isBuiltIn ? 'The built-in pool exists on every node and cannot be changed.' : null);
+    disabledReasonFor('admin') ?? (isBuiltIn ? 'The built-in pool exists on every host and cannot be changed.' : null);
   const inUseReason = pool.status.vms.length > 0 ? 'The pool contains VM disks.' : null;
   const yaml = useYamlView('StoragePool');
   const labels = useLabelsEditor('pools', () => editDisabledReason);
@@ -177,23 +182,14 @@ const PoolMenu = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: 
 const SharingStatus = ({ spec: { type, shared }, status: { supportsLocks } }: Pool) => {
   const { capabilities, label } = POOL_TYPES[type];
   if (capabilities.isAlwaysShared) return <StatusLabel tone="ok">{`Yes, ${label}`}</StatusLabel>;
-  if (!shared) return <span className="block min-w-32 text-soft">No, local to each node</span>;
-  const explanation = supportsLocks
-    ? 'File locking prevents a second node from opening a disk that is in use.'
-    : supportsLocks === null
-      ? 'Testing file locking requires two nodes.'
-      : 'In the file locking test, a second node was able to open a disk that was in use.';
+  if (!shared) return <span className="text-soft">No</span>;
+  if (supportsLocks) return <StatusLabel tone="ok">Yes</StatusLabel>;
+  if (supportsLocks === null) return <StatusLabel tone="neutral">Yes, locking not tested</StatusLabel>;
   return (
-    <>
-      <StatusLabel tone={supportsLocks ? 'ok' : supportsLocks === null ? 'neutral' : 'warning'}>
-        {supportsLocks
-          ? 'Yes, locking works'
-          : supportsLocks === null
-            ? 'Yes, locking not tested'
-            : 'Yes, but locking does not work'}
-      </StatusLabel>
-      <span className="block max-w-56 text-xs text-soft">{explanation}</span>
-    </>
+    <CellLine>
+      <StatusLabel tone="warning">Yes, but locking does not work</StatusLabel>
+      <Help topic="file locking" text="In the test, a second host was able to open a disk that was in use." />
+    </CellLine>
   );
 };
 
@@ -206,49 +202,44 @@ const describeSlowDiskIo = (nodes: Pool['status']['nodes']): string[] => {
   });
 };
 
-/**
- * Shows a pool's free space, once for a shared pool and per node for a local pool, and the nodes on which the pool is
- * not ready.
- */
-const PoolCapacity = ({ metadata: { name, isBuiltIn }, spec: { shared }, status: { nodes } }: Pool) => {
+/** Names the hosts on which the pool is not ready. The help has the NFS version and the causes of slow disk I/O. */
+const PoolState = ({ metadata: { name }, status: { nodes } }: Pool) => {
   const ready = nodes.filter(({ state }) => state === 'ready');
+  const problems = nodes
+    .filter(({ state }) => state !== 'ready')
+    .map(({ node, state, problem }) =>
+      state === 'unusable' ? `Unusable on ${node}: ${problem}` : `No response on ${node}`,
+    );
+  const notes = [
+    ...new Set(ready.flatMap(({ fileSystem }) => (fileSystem?.nfsVersion ? formatFileSystem(fileSystem) : []))),
+    ...describeSlowDiskIo(ready),
+  ];
   return (
-    <div className="flex flex-col gap-2">
-      {nodes.length === 0 && <span className="text-faint">not available on any node</span>}
-      {(shared ? ready.slice(0, 1) : ready).map(({ node, freeBytes, totalBytes }) => (
-        <div key={node} className="flex items-start gap-x-3 max-sm:flex-col">
-          <Meter
-            label={`Space used in pool ${name} on ${node}`}
-            used={(totalBytes ?? 0) - (freeBytes ?? 0)}
-            total={totalBytes ?? 0}
-          >
-            {formatBytes(freeBytes ?? 0)} free
-          </Meter>
-          <span className="text-xs leading-5 text-soft sm:w-28 sm:shrink-0">
-            on {shared ? formatList(ready.map((poolNode) => poolNode.node)) : node}
-          </span>
-        </div>
-      ))}
-      {[
-        ...new Set(ready.flatMap(({ fileSystem }) => (fileSystem?.nfsVersion ? formatFileSystem(fileSystem) : []))),
-        ...describeSlowDiskIo(ready),
-      ].map((text) => (
-        <span key={text} className="max-w-96 text-xs text-soft">
-          {text}
-        </span>
-      ))}
-      {nodes
-        .filter(({ state }) => state !== 'ready')
-        .map(({ node, state, problem }) => (
-          <div key={node}>
-            <StatusLabel tone={state === 'unusable' ? 'critical' : 'warning'}>
-              {state === 'unusable'
-                ? `unusable on ${node}`
-                : `${node} ${isBuiltIn ? '' : 'or its storage '}is not responding`}
-            </StatusLabel>
-            {state === 'unusable' && <span className="block text-xs text-soft">{problem}</span>}
-          </div>
-        ))}
-    </div>
+    <CellLine>
+      {problems.length === 0 ? formatPlural(ready.length, 'host') : `${ready.length} of ${nodes.length} hosts`}
+      <CellWarning text={problems.join('. ')} />
+      {notes.length > 0 && <Help topic={`pool ${name}`} text={notes.join('. ')} />}
+    </CellLine>
+  );
+};
+
+/** The hosts of a local pool fill up separately, so the meter shows the host with the least free space. */
+const PoolCapacity = ({ metadata: { name }, spec: { shared }, status: { nodes } }: Pool) => {
+  const ready = nodes.filter(({ state }) => state === 'ready');
+  const [fullest] = ready.toSorted((a, b) => (a.freeBytes ?? 0) - (b.freeBytes ?? 0));
+  if (fullest === undefined) return null;
+  const freeBytes = fullest.freeBytes ?? 0;
+  const percent = fullest.totalBytes ? 100 * (1 - freeBytes / fullest.totalBytes) : 0;
+  return (
+    <CellLine>
+      <span className="w-16 shrink-0">
+        <ProgressBar
+          label={`Space used in pool ${name}`}
+          percent={percent}
+          tone={percent > 90 ? 'warning' : 'accent'}
+        />
+      </span>
+      {formatBytes(freeBytes)} free{!shared && ` on ${fullest.node}`}
+    </CellLine>
   );
 };

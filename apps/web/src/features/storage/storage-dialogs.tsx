@@ -146,7 +146,7 @@ const RemoveHostDialog = ({ name, onClose }: Closable & { readonly name: string 
   >
     <p>
       All replicated disks of the host are removed when their data is safe on other hosts. The host does not need to be
-      online, and it stays a node of the cluster.
+      online, and it stays in the cluster.
     </p>
     <p>A working host can be removed only if three hosts with disks remain and the data fits.</p>
   </ConfirmDialog>

@@ -5,8 +5,8 @@
 import type { StorageStatus } from '@quorate/core/storage/schemas';
 import { DatabaseZap, Plus, ShieldCheck } from 'lucide-react';
 import { useState } from 'react';
-import { DocumentLink } from '../../components/document-link';
 import { ReadFailure } from '../../components/failure-notice';
+import { Help } from '../../components/help';
 import { usePageContext } from '../../components/page-context';
 import { OperationCards } from '../../components/tasks/task-details';
 import { useQueryParams } from '../../lib/use-query-params';
@@ -23,6 +23,8 @@ import { StorageTables } from './storage-tables';
 import { RecoveryKitNotice, StorageTask, useStorageTask } from './storage-task';
 
 type StateProps = { readonly status: StorageStatus; readonly busyReason: string | null; readonly open: OpenDialog };
+
+const HELP = 'Quorate sets up Ceph on one empty disk of each of three hosts, and stores every VM disk three times.';
 
 /** Shows and manages replicated storage. Only administrators may render it. */
 export const StorageSection = () => {
@@ -58,7 +60,7 @@ const LoadedSection = ({ status }: { readonly status: StorageStatus }) => {
   const adminReason = usePageContext().disabledReasonFor('admin');
   const busyReason = adminReason ?? (isRunning ? 'Wait until the change of the storage has finished.' : null);
   const props = { status, busyReason, open: setOpenRequest };
-  const note = <DocumentLink to="guides/replicated-storage">Guide</DocumentLink>;
+  const note = <Help topic="replicated storage" text={HELP} to="guides/replicated-storage" />;
   return (
     <>
       <Panel title="Replicated storage" note={note} actions={state === 'enabled' && <EnabledActions {...props} />}>
@@ -82,11 +84,6 @@ const LoadedSection = ({ status }: { readonly status: StorageStatus }) => {
 
 const DisabledState = ({ busyReason, open }: StateProps) => (
   <Empty icon={DatabaseZap} title="Keep VMs running when a host fails, without a storage server">
-    <p className="max-w-3xl">
-      Select one empty disk on each of three hosts. Quorate sets up Ceph on those disks, and stores every VM disk three
-      times. New VMs then use this pool with high availability (HA). To connect NFS or an existing Ceph cluster instead,
-      create a storage pool.
-    </p>
     <div className="mt-2.5">
       <Button size="small" disabledReason={busyReason} onClick={() => open({ action: 'enable' })}>
         Set up replicated storage…

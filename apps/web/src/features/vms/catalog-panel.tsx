@@ -60,7 +60,12 @@ export const CatalogImagesPanel = () => {
                 cell: (image) => <span className="font-medium whitespace-nowrap">{image.name}</span>,
                 sortValue: (image) => image.name,
               },
-              { header: 'Description', cell: (image) => image.title, sortValue: (image) => image.title },
+              {
+                header: 'Description',
+                truncate: 'wide',
+                cell: (image) => image.title,
+                sortValue: (image) => image.title,
+              },
               {
                 header: 'Downloaded',
                 cell: (image) => <Builds builds={image.builds} />,
@@ -88,7 +93,7 @@ export const CatalogImagesPanel = () => {
 const Builds = ({ builds }: Pick<CatalogImage, 'builds'>) => {
   if (builds.length === 0) return <span className="whitespace-nowrap text-soft">on first use</span>;
   return builds.map(({ arch, downloadedAt }) => (
-    <span key={arch} className="block whitespace-nowrap">
+    <span key={arch} className="mr-2 whitespace-nowrap">
       <RelativeTime at={downloadedAt} /> <span className="text-soft">({arch})</span>
     </span>
   ));
@@ -225,9 +230,7 @@ const CatalogDialog = ({ catalog, names = [], onClose }: CatalogDialogProps) => 
       onSubmit={(input) => save.mutate(input)}
       onClose={onClose}
     >
-      {!catalog && (
-        <FormText control={control} name="name" label="Name" mono required hint="Use lowercase letters and digits." />
-      )}
+      {!catalog && <FormText control={control} name="name" label="Name" mono required />}
       <FormText
         control={control}
         name="url"
@@ -251,7 +254,6 @@ const DeleteCatalogDialog = ({ catalog, onClose }: { readonly catalog: Catalog; 
   return (
     <ConfirmDialog
       title={`${verb} ${name}?`}
-      name={name}
       verb={verb}
       icon={Trash2}
       rule="admin"

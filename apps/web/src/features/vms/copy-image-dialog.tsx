@@ -27,7 +27,7 @@ export const CopyImageDialog = ({ name, onStarted, onClose }: CopyImageDialogPro
   const { form, control, values } = useApiForm({
     schema: CopyImageInputSchema,
     defaultValues: { node: '', pool: DEFAULT_POOL },
-    check: ({ node }) => ({ node: node === '' ? 'Choose a node.' : null }),
+    check: ({ node }) => ({ node: node === '' ? 'Choose a host.' : null }),
     toInput: ({ node, pool }) => ({ name, node, pool }),
   });
   const copy = useComputeMutation({
@@ -38,8 +38,8 @@ export const CopyImageDialog = ({ name, onStarted, onClose }: CopyImageDialogPro
   return (
     <FormDialog
       form={form}
-      title={`Copy image ${name} to a node`}
-      description="A second copy protects the image against the loss of a node, and the first VM on that node starts sooner."
+      title={`Copy image ${name} to a host`}
+      description="A second copy protects the image against the loss of a host, and the first VM on that host starts sooner."
       verb="Copy image"
       icon={Copy}
       rule="operator"
@@ -51,8 +51,8 @@ export const CopyImageDialog = ({ name, onStarted, onClose }: CopyImageDialogPro
       <FormSelect
         control={control}
         name="node"
-        label="Node"
-        options={[{ value: '', label: 'Choose a node' }, ...nodes.map(({ metadata }) => toOption(metadata.name))]}
+        label="Host"
+        options={[{ value: '', label: 'Choose a host' }, ...nodes.map(({ metadata }) => toOption(metadata.name))]}
         onValue={() => form.setValue('pool', DEFAULT_POOL)}
       />
       <FormSelect control={control} name="pool" label="Storage pool" options={[...pools].map(toOption)} />

@@ -9,7 +9,8 @@ import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { Disc, Plus, Trash2 } from 'lucide-react';
 import { useEffect, useRef, useState } from 'react';
-import { ComputeFailure, JobNotice, RowButton, VmLinks } from '../../components/compute-components';
+import { CellLine, MetadataMark } from '../../components/cell-parts';
+import { ComputeFailure, JobNotice, RowButton } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormSegmented, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -67,20 +68,21 @@ const COLUMNS: readonly Column<Image>[] = [
   },
   {
     header: 'Size',
-    cell: ({ status: { sizeBytes, virtualBytes } }) => (
-      <>
-        <span className="whitespace-nowrap">{sizeBytes !== null && formatBytes(sizeBytes)}</span>
-        {virtualBytes !== null && (
-          <span className="block text-xs whitespace-nowrap text-soft">{formatBytes(virtualBytes)} virtual size</span>
-        )}
-      </>
-    ),
+    align: 'right',
+    cell: ({ status: { sizeBytes } }) => sizeBytes !== null && formatBytes(sizeBytes),
     sortValue: ({ status }) => status.sizeBytes,
     isDescendingFirst: true,
   },
   {
+    header: 'Virtual size',
+    align: 'right',
+    cell: ({ status }) => status.virtualBytes !== null && formatBytes(status.virtualBytes),
+  },
+  { header: 'Source', truncate: 'normal', cell: ({ spec }) => spec.url ?? (spec.vm && `VM ${spec.vm}`) },
+  {
     header: 'Used by',
-    cell: ({ status }) => <VmLinks names={status.vms} />,
+    truncate: 'normal',
+    cell: ({ status }) => status.vms.join(', '),
     sortValue: ({ status }) => status.vms.length,
     isDescendingFirst: true,
   },
@@ -134,7 +136,7 @@ export const ImagesPanel = () => {
       ))}
       {copyTask && <CopyNotice key={copyTask.jobId} {...copyTask} />}
       <ComputeFailure failure={togglePublic.failure} errorTitle="Failed to change the image" />
-      <Panel title="All images" note={query.data && `${images.length} total`} actions={addButton} flush>
+      <Panel title="All images" actions={addButton} flush>
         <ListState query={query} subject="The images" isEmpty={images.length === 0}>
           <DataTable
             label="Images"
@@ -181,12 +183,11 @@ const ImageName = ({ image }: { readonly image: Image }) => {
   const name = image.metadata.fullName;
   const { isPublic } = image.status;
   return (
-    <>
-      <span className="font-medium whitespace-nowrap">{name}</span>
-      {hasProjects && isPublic && <span className="block text-xs text-soft">Public (all projects)</span>}
-      {image.spec.url && <span className="block max-w-80 truncate text-xs text-soft">{image.spec.url}</span>}
-      {image.spec.vm && <span className="block text-xs text-soft">Saved from VM {image.spec.vm}</span>}
-    </>
+    <CellLine>
+      {name}
+      {hasProjects && isPublic && <span className="text-soft">(public)</span>}
+      <MetadataMark metadata={image.metadata} />
+    </CellLine>
   );
 };
 
@@ -315,7 +316,7 @@ const AddImageDialog = ({
     <FormDialog
       form={form}
       title="Add image"
-      description="Use a disk image (qcow2, raw, VMDK, VHD, VHDX or VDI) to create VMs that are ready to run. Use an ISO to install an operating system through the VNC console. The file may be compressed with gzip, xz or zstd."
+      description="An ISO, or a disk image: qcow2, raw, VMDK, VHD, VHDX or VDI. It may be compressed."
       verb="Add"
       icon={Disc}
       disabledReason={submitBlockedReason}
@@ -338,15 +339,7 @@ const AddImageDialog = ({
         </div>
         {source === 'url' && (
           <>
-            <FormText
-              control={control}
-              name="url"
-              label="URL"
-              type="url"
-              mono
-              required
-              hint="A node downloads the image directly from this URL."
-            />
+            <FormText control={control} name="url" label="URL" type="url" mono required />
             <FormText
               control={control}
               name="checksum"
@@ -364,7 +357,6 @@ const AddImageDialog = ({
           mono
           required
           autoComplete="off"
-          hint="Use lowercase letters, digits, dots, underscores and hyphens."
           onValue={() => {
             isNameEdited.current = true;
           }}

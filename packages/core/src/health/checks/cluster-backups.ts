@@ -129,7 +129,7 @@ export const clusterBackupChecks = {
   }),
   RECOVERY_KIT_MISSING: defineCheck<{ readonly problem: KitProblem }>({
     guide: 'guides/off-site-backups#create-a-recovery-kit',
-    button: { label: 'Create recovery kit', href: '/certificates?kit=new' },
+    button: { label: 'Create recovery kit', href: '/recovery?kit=new' },
     example: { problem: 'never' },
     find: ({ backups: { kit, targetAgeMs, hasBucket } }) =>
       kit !== null && (targetAgeMs !== null || hasBucket) ? [{ problem: kit }] : [],

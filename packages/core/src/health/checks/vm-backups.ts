@@ -55,7 +55,7 @@ export const vmBackupChecks = {
   }),
   SITE_BACKUP_INCOMPLETE: definePublishedCheck<{ readonly kind: 'file' | 'image'; readonly name: string }>({
     guide: 'guides/site-recovery#files-and-images',
-    button: { label: 'View site recovery', href: '/vm-backups?tab=site' },
+    button: { label: 'View site recovery', href: '/recovery' },
     example: [{ kind: 'image', name: 'golden' }],
     describe: (missing) => ({
       severity: 'warning',
@@ -85,7 +85,7 @@ export const vmBackupChecks = {
     { readonly vm: string; readonly dueAtMs: number } & ({ readonly schedule: string } | { readonly policy: string })
   >({
     guide: 'guides/vm-backups#health-checks',
-    button: { label: 'View VM backups', href: '/vm-backups?tab=coverage' },
+    button: { label: 'View VM backups', href: '/backups?tab=policies' },
     example: [{ vm: 'web1', schedule: 'web1-nightly', dueAtMs: Date.UTC(2026, 5, 6, 3) }],
     describe: (vms) => ({
       severity: 'warning',

@@ -16,13 +16,13 @@ const DEFAULT_LINKS: readonly (readonly [RegExp, Link])[] = [
   [/^(ca|cluster-key)\./, { name: 'Certificates', href: '/certificates' }],
   [/^(host\.|cluster\.shutdown)/, { name: 'Hosts', href: '/hosts' }],
   [/^storage\./, { name: 'Storage', href: '/storage' }],
-  [/^backup\.site-/, { name: 'Site recovery', href: '/vm-backups?tab=site' }],
+  [/^backup\.site-/, { name: 'Site recovery', href: '/recovery' }],
   [/^(backup|cluster)\./, { name: 'Cluster backups', href: '/backups' }],
   [
     /^vm\.backup-(scan|check|scrub|prune|change-password)/,
-    { name: 'Backup repositories', href: '/vm-backups?tab=repositories' },
+    { name: 'Backup repositories', href: '/backups?tab=destinations' },
   ],
-  [/^vm\.backup/, { name: 'VM backups', href: '/vm-backups' }],
+  [/^vm\.backup/, { name: 'VM backups', href: '/backups' }],
 ];
 
 /** The kinds whose subject is removed again if the job fails. */
@@ -32,7 +32,7 @@ const SUBJECT_PATHS = {
   vm: (name: string) => vmPagePath(name),
   image: () => '/images',
   pool: (name: string) => `/storage?name=${encodeURIComponent(name)}`,
-  policy: () => '/vm-backups?tab=policies',
+  policy: () => '/backups?tab=policies',
   project: () => '/vms',
   replica: (name: string) => hostPagePath(name, 'replica'),
   host: (name: string) => hostPagePath(name),

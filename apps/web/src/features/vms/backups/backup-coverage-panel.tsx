@@ -25,7 +25,7 @@ import { StatusLabel } from '../../../ui/status-label';
 const FILTERS = [
   { value: '', label: 'All VMs', emptyTitle: 'No VMs found' },
   { value: 'backup', label: 'No backup', emptyTitle: 'Every VM has a backup' },
-  { value: 'verified-backup', label: 'No recent verified backup', emptyTitle: 'Every VM has a recent verified backup' },
+  { value: 'verified-backup', label: 'Not verified', emptyTitle: 'Every VM has a recent verified backup' },
   { value: 'policy', label: 'No policy', emptyTitle: 'Every VM has a policy or a schedule' },
 ] as const;
 
@@ -82,6 +82,7 @@ export const BackupCoveragePanel = () => {
           columns={[
             {
               header: 'VM',
+              truncate: 'wide',
               cell: (vm) => (
                 <PageLink href={vmPagePath(vm.name, 'backups')} className={LINK_CLASSES}>
                   {vm.name}
@@ -104,6 +105,7 @@ export const BackupCoveragePanel = () => {
             },
             {
               header: 'Policies',
+              truncate: 'wide',
               cell: (vm) =>
                 isScheduled(vm) ? <PolicyLinks vm={vm} /> : <StatusLabel tone="neutral">no policy</StatusLabel>,
               sortValue: (vm) => isScheduled(vm),
@@ -131,7 +133,7 @@ export const MissingBackupsNotice = () => {
       <p>
         {data.vms.map(({ name }) => name).join(', ')}
         {count > data.vms.length && ` and ${count - data.vms.length} more`}.{' '}
-        <PageLink href="/vm-backups?tab=coverage&without=backup" className={LINK_CLASSES}>
+        <PageLink href="/backups?tab=policies&without=backup" className={LINK_CLASSES}>
           Show VMs without a backup
         </PageLink>
       </p>
@@ -149,22 +151,15 @@ export const VmPolicyNote = ({ name }: { readonly name: string }) => {
         Scheduled by <PolicyLinks vm={vm} />
       </>
     );
-  return (
-    <>
-      No backups are scheduled.{' '}
-      <PageLink href="/vm-backups?tab=policies&new=1" className={LINK_CLASSES}>
-        Create a policy
-      </PageLink>
-    </>
-  );
+  return 'No backups are scheduled';
 };
 
 const isScheduled = ({ policies, schedules }: VmCoverage): boolean => policies.length + schedules.length > 0;
 
 const PolicyLinks = ({ vm: { policies, schedules } }: { readonly vm: VmCoverage }) => (
-  <span className="inline-flex flex-wrap gap-x-2 gap-y-1">
+  <span className="inline-flex gap-x-2">
     {policies.map((name) => (
-      <PageLink key={name} href="/vm-backups?tab=policies" className={LINK_CLASSES}>
+      <PageLink key={name} href="/backups?tab=policies" className={LINK_CLASSES}>
         {name}
       </PageLink>
     ))}

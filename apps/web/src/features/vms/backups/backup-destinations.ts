@@ -70,7 +70,7 @@ export const listBackupDestinations = (
   };
   const automatic: BackupDestination = {
     value: 'automatic',
-    label: 'Automatic (another node)',
+    label: 'Automatic (another host)',
     input: {},
     isOnSameNode: false,
   };

@@ -6,9 +6,11 @@ import {
   describePolicyRetention,
   describePolicyRun,
 } from '@quorate/core/descriptions/vm-backup-policy';
+import { hasPickedVms } from '@quorate/core/resources/membership';
 import { useQuery } from '@tanstack/react-query';
 import { CalendarClock, Plus } from 'lucide-react';
-import { Code, ComputeFailure, JobNotice, LINK_CLASSES, RowButton } from '../../../components/compute-components';
+import { CellLine, MetadataMark } from '../../../components/cell-parts';
+import { ComputeFailure, JobNotice, LINK_CLASSES, RowButton } from '../../../components/compute-components';
 import { useLabelsEditor } from '../../../components/labels-editor';
 import { ListState } from '../../../components/list-state';
 import { usePageContext } from '../../../components/page-context';
@@ -39,64 +41,60 @@ type OpenDialog =
 
 const CREATE_DIALOG: OpenDialog = { action: 'edit', policy: null };
 
+const describeVms = (policy: VmBackupPolicy): string =>
+  hasPickedVms('backup-policy', policy) ? 'selected' : policy.spec.selector || 'all';
+
 const COLUMNS: readonly Column<VmBackupPolicy>[] = [
   {
     header: 'Name',
     cell: ({ metadata }) => (
-      <>
-        <span className="font-medium">{metadata.fullName}</span>
-        {metadata.description && <span className="block text-xs text-soft">{metadata.description}</span>}
-      </>
+      <CellLine>
+        {metadata.fullName}
+        <MetadataMark metadata={metadata} />
+      </CellLine>
     ),
     sortValue: ({ metadata }) => metadata.fullName,
   },
   {
     header: 'VMs',
-    cell: ({ spec, status }) => (
-      <>
-        <PageLink
-          href={`/vm-backups?tab=coverage&selector=${encodeURIComponent(spec.selector)}`}
-          className={LINK_CLASSES}
-        >
-          {status.vmCount === 1 ? '1 VM' : `${status.vmCount} VMs`}
-        </PageLink>
-        <span className="block text-xs text-soft">
-          {spec.selector === '' ? 'All VMs' : <Code>{spec.selector}</Code>}
-        </span>
-      </>
+    truncate: 'narrow',
+    cell: (policy) => (
+      <PageLink
+        href={`/backups?tab=policies&selector=${encodeURIComponent(policy.spec.selector)}`}
+        className={LINK_CLASSES}
+      >
+        {policy.status.vmCount} ({describeVms(policy)})
+      </PageLink>
     ),
     sortValue: ({ status }) => status.vmCount,
     isDescendingFirst: true,
   },
+  { header: 'Schedule', truncate: 'normal', cell: ({ spec }) => describeTiming(spec.schedule) },
   {
-    header: 'Schedule',
-    cell: ({ spec, status }) => (
-      <>
-        <span className="block">{describeTiming(spec.schedule)}</span>
-        {status.nextRunAt === null ? (
-          <StatusLabel tone="warning">paused</StatusLabel>
-        ) : (
-          <span className="block text-xs text-soft">
-            Next run <RelativeTime at={status.nextRunAt} isDeadline />
-          </span>
-        )}
-      </>
-    ),
-    sortValue: ({ status }) => status.nextRunAt,
+    header: 'Destination',
+    truncate: 'narrow',
+    cell: ({ spec }) => capitalizeSentence(describeDestination(spec.destination)),
   },
   {
-    header: 'Destination and retention',
-    cell: ({ spec }) => (
-      <>
-        {capitalizeSentence(describeDestination(spec.destination))}
-        <span className="block text-xs text-soft">Keeps the {describePolicyRetention(spec.retention)}</span>
-      </>
-    ),
+    header: 'Keeps',
+    truncate: 'normal',
+    cell: ({ spec }) => capitalizeSentence(describePolicyRetention(spec.retention)),
+  },
+  {
+    header: 'Next run',
+    truncate: 'narrow',
+    cell: ({ status: { nextRunAt } }) =>
+      nextRunAt === null ? (
+        <StatusLabel tone="warning">paused</StatusLabel>
+      ) : (
+        <RelativeTime at={nextRunAt} isDeadline />
+      ),
+    sortValue: ({ status }) => status.nextRunAt,
   },
   {
     header: 'Last run',
     cell: ({ status }) =>
-      status.lastRun === null ? <span className="text-soft">None yet</span> : <LastRun run={status.lastRun} />,
+      status.lastRun === null ? <span className="text-soft">None</span> : <LastRun run={status.lastRun} />,
     sortValue: ({ status }) => status.lastRun?.startedAt,
     isDescendingFirst: true,
   },
@@ -131,13 +129,7 @@ export const BackupPoliciesPanel = () => {
       Create policy…
     </Button>
   );
-  const empty = (
-    <Empty icon={CalendarClock} title="No VM backup policies yet">
-      <p className="max-w-prose">
-        A policy backs up all VMs that match a label selector on a schedule, including VMs that you create later.
-      </p>
-    </Empty>
-  );
+  const empty = <Empty icon={CalendarClock} title="No VM backup policies yet" />;
   const renderActions = (policy: VmBackupPolicy) => {
     const { fullName: name, project } = policy.metadata;
     const disabledReason = disabledReasonFor('developer', project);
@@ -179,6 +171,9 @@ export const BackupPoliciesPanel = () => {
             columns={COLUMNS}
             actions={renderActions}
           />
+          {policies.map((policy) => (
+            <Failures key={policy.metadata.fullName} policy={policy} />
+          ))}
         </ListState>
       </Panel>
       {yaml.dialog}
@@ -207,23 +202,23 @@ const getRunTone = ({ succeeded, failed, pending }: PolicyRun): Tone => {
 };
 
 const LastRun = ({ run }: { readonly run: PolicyRun }) => (
-  <>
+  <CellLine>
     <StatusLabel tone={getRunTone(run)}>{describePolicyRun(run)}</StatusLabel>
-    <span className="block text-xs text-soft">
-      <RelativeTime at={run.startedAt} />
-    </span>
-    {run.failures.length > 0 && (
-      <details className="mt-1.5 max-w-xs text-xs">
-        <summary className="w-fit rounded-sm py-1 text-soft select-none">Failures</summary>
-        {run.failures.map(({ vm, jobId, message }) => (
-          <p key={jobId} className="wrap-anywhere">
-            <PageLink href={`/jobs?id=${jobId}`} className={LINK_CLASSES}>
-              {vm}
-            </PageLink>
-            : {message}
-          </p>
-        ))}
-      </details>
-    )}
-  </>
+    <RelativeTime at={run.startedAt} />
+  </CellLine>
 );
+
+const Failures = ({ policy: { metadata, status } }: { readonly policy: VmBackupPolicy }) =>
+  status.lastRun?.failures[0] && (
+    <details className="border-t border-line px-4 py-1">
+      <summary className="w-fit rounded-sm py-1 text-critical select-none">Failures of {metadata.fullName}</summary>
+      {status.lastRun.failures.map(({ vm, jobId, message }) => (
+        <p key={jobId} className="pb-1 wrap-anywhere">
+          <PageLink href={`/jobs?id=${jobId}`} className={LINK_CLASSES}>
+            {vm}
+          </PageLink>
+          : {message}
+        </p>
+      ))}
+    </details>
+  );

@@ -1,6 +1,8 @@
 /** Converts between a VM backup policy and the values of its form. */
+
 import type { Pool } from '@quorate/core/api/pools';
 import {
+  DEFAULT_POLICY_CRON,
   DEFAULT_POLICY_RETENTION,
   type VmBackupPolicy,
   type VmBackupPolicySpec,
@@ -8,7 +10,9 @@ import {
 import { describeDestination } from '@quorate/core/descriptions/vm-backup-policy';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { toNumber } from '../../../components/form/form-rules';
+import { getVmMode, toSelector } from '../../../components/form/vm-choice-draft';
 import { capitalizeSentence } from '../../../lib/format';
+import { toCron, toScheduleDraft } from './schedule-presets';
 
 type Destination = VmBackupPolicySpec['destination'];
 
@@ -20,11 +24,18 @@ const encodeDestination = ({ to, node, pool }: Destination): string =>
 export const toPolicyDraft = (policy: VmBackupPolicy | null) => {
   const spec = policy?.spec;
   const { newest, hourly, daily, weekly, monthly } = spec?.retention ?? DEFAULT_POLICY_RETENTION;
+  const schedule = spec?.schedule ?? {
+    cron: DEFAULT_POLICY_CRON,
+    zone: Intl.DateTimeFormat().resolvedOptions().timeZone,
+  };
+  const vmMode = getVmMode('backup-policy', policy);
   return {
     name: policy?.metadata.fullName ?? '',
+    vmMode,
+    ...toScheduleDraft(schedule.cron),
     spec: {
-      selector: spec?.selector ?? '',
-      schedule: spec?.schedule ?? { cron: '0 3 * * *', zone: Intl.DateTimeFormat().resolvedOptions().timeZone },
+      selector: vmMode === 'selector' ? (spec?.selector ?? '') : '',
+      schedule,
       destination: encodeDestination(spec?.destination ?? {}),
       retention: {
         newest: `${newest}`,
@@ -42,11 +53,12 @@ export const toPolicyDraft = (policy: VmBackupPolicy | null) => {
 type PolicyDraft = ReturnType<typeof toPolicyDraft>;
 
 /** Builds the request that creates or updates a policy. */
-export const toPolicyInput = ({ name, spec }: PolicyDraft) => ({
+export const toPolicyInput = ({ name, vmMode, spec, ...schedule }: PolicyDraft) => ({
   metadata: { name },
   spec: {
     ...spec,
-    selector: spec.selector.trim(),
+    selector: toSelector('backup-policy', { name, vmMode, spec }),
+    schedule: { ...spec.schedule, cron: toCron(schedule, spec.schedule.cron) },
     destination: JSON.parse(spec.destination) as Destination,
     retention: Object.fromEntries(Object.entries(spec.retention).map(([tier, text]) => [tier, toNumber(text)])),
   },

@@ -4,8 +4,10 @@ import type { BackupRepository } from '@quorate/core/api/vm-backups';
 import { useQuery } from '@tanstack/react-query';
 import { Database, KeyRound } from 'lucide-react';
 import { useState } from 'react';
+import { CellLine } from '../../../components/cell-parts';
 import { ComputeFailure, JobNotice, RowButton } from '../../../components/compute-components';
 import { ConfirmDialog } from '../../../components/confirm-dialog';
+import { Help } from '../../../components/help';
 import { ListState } from '../../../components/list-state';
 import { usePageContext } from '../../../components/page-context';
 import { RelativeTime } from '../../../components/time-text';
@@ -26,17 +28,11 @@ import { describeLocation } from './backup-destinations';
 const COLUMNS: readonly Column<BackupRepository>[] = [
   {
     header: 'Repository',
-    cell: ({ id, place, isReadOnly }) => (
-      <>
-        {describeLocation(place)}
-        <span className="block text-xs text-soft">
-          <span className="font-mono">{id}</span>
-          {isReadOnly && ', read-only'}
-        </span>
-      </>
-    ),
+    truncate: 'wide',
+    cell: ({ place, isReadOnly }) => `${describeLocation(place)}${isReadOnly ? ' (read-only)' : ''}`,
     sortValue: ({ place }) => describeLocation(place),
   },
+  { header: 'ID', truncate: 'normal', cell: ({ id }) => id },
   {
     header: 'Backups',
     cell: ({ backupCount }) => backupCount,
@@ -109,11 +105,7 @@ export const BackupRepositoriesPanel = () => {
       </>
     );
   };
-  const empty = (
-    <Empty icon={Database} title="No repositories yet">
-      <p className="max-w-prose">Quorate creates a repository when a backup destination is first used.</p>
-    </Empty>
-  );
+  const empty = <Empty icon={Database} title="No repositories yet" />;
   return (
     <>
       {check.data && (
@@ -125,7 +117,17 @@ export const BackupRepositoriesPanel = () => {
       <ChangePassword id={changeId} onClose={() => setChangeId(null)} />
       <ComputeFailure failure={check.failure} errorTitle="Failed to check the repository" />
       <ComputeFailure failure={prune.failure} errorTitle="Failed to prune the repository" />
-      <Panel title="Backup repositories" note="Each destination has an encrypted restic repository." flush>
+      <Panel
+        title="VM backup repositories"
+        note={
+          <Help
+            topic="repositories"
+            text="Quorate creates an encrypted restic repository when a destination is first used."
+            to="guides/vm-backup-repositories"
+          />
+        }
+        flush
+      >
         <ListState query={query} subject="The repositories" isEmpty={repositories.length === 0} empty={empty}>
           <DataTable
             label="Repositories"
@@ -134,6 +136,9 @@ export const BackupRepositoriesPanel = () => {
             columns={COLUMNS}
             actions={renderActions}
           />
+          {repositories.map((repository) => (
+            <Report key={repository.id} repository={repository} />
+          ))}
         </ListState>
       </Panel>
       {exportId !== null && <ExportPasswordDialog id={exportId} onClose={() => setExportId(null)} />}
@@ -149,19 +154,21 @@ const describeScope = ({ isDaily, readData }: LastCheck): string => {
 };
 
 const CheckResult = (check: LastCheck) => (
-  <>
+  <CellLine>
     <StatusLabel tone={check.isIntact ? 'ok' : 'critical'}>{check.isIntact ? 'intact' : 'corrupt'}</StatusLabel>
-    <span className="block text-xs text-soft">
+    <span className="text-soft">
       {describeScope(check)}, <RelativeTime at={check.at} />
     </span>
-    {!check.isIntact && (
-      <details className="mt-1.5 text-xs">
-        <summary className="w-fit rounded-sm py-1 text-soft select-none">Report</summary>
-        <pre className="max-w-xl font-mono whitespace-pre-wrap wrap-anywhere">{check.output}</pre>
-      </details>
-    )}
-  </>
+  </CellLine>
 );
+
+const Report = ({ repository: { id, lastCheck } }: { readonly repository: BackupRepository }) =>
+  lastCheck?.isIntact === false && (
+    <details className="border-t border-line px-4 py-1">
+      <summary className="w-fit rounded-sm py-1 text-critical select-none">Report of repository {id}</summary>
+      <pre className="pb-1 font-mono text-xs whitespace-pre-wrap wrap-anywhere">{lastCheck.output}</pre>
+    </details>
+  );
 
 const ExportPasswordDialog = ({ id, onClose }: { readonly id: string; readonly onClose: () => void }) => {
   const [secret, setSecret] = useState<{ readonly url: string; readonly password: string } | null>(null);

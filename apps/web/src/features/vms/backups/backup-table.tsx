@@ -1,22 +1,25 @@
 'use client';
 
-// The table of VM backups, and the label for the result of a verification.
+// The table of VM backups, the details of one backup, and the label for the result of a verification.
 
 import { BACKUP_DAMAGE_TEXTS, type VmBackup } from '@quorate/core/api/vm-backups';
 import { RowButton, VmLink } from '../../../components/compute-components';
 import { usePageContext } from '../../../components/page-context';
 import { TimeText } from '../../../components/time-text';
 import { capitalizeSentence, formatBytes } from '../../../lib/format';
-import { navigate } from '../../../lib/navigate';
 import { ActionMenu } from '../../../ui/action-menu';
+import { CopyBlock } from '../../../ui/copy-block';
 import { DataTable } from '../../../ui/data-table';
+import { Drawer } from '../../../ui/drawer';
+import { Fact } from '../../../ui/fact';
 import { StatusLabel } from '../../../ui/status-label';
 import { describeLocation } from './backup-destinations';
 
-export type BackupAction = 'restore' | 'restore-in-place' | 'verify' | 'copy' | 'delete';
+export type BackupAction = 'restore' | 'details' | 'verify' | 'copy' | 'delete';
 type BackupTableProps = {
   readonly backups: readonly VmBackup[];
   readonly showVmName: boolean;
+  readonly limit: number;
   readonly onAction: (action: BackupAction, backup: VmBackup) => void;
 };
 
@@ -27,74 +30,48 @@ const OUTCOMES = {
   corrupt: { tone: 'critical', label: 'corrupt' },
   none: { tone: 'neutral', label: 'not verified' },
 } as const;
-const DETAIL_CLASSES = 'block text-xs text-soft';
 
 /** Returns the URL of a folder in a backup. */
 export const toBackupFilesHref = (id: string, path = '/'): string =>
-  `/vm-backups?${new URLSearchParams({ files: id, path })}`;
+  `/backups?${new URLSearchParams({ files: id, path })}`;
 
-export const BackupTable = ({ backups, showVmName, onAction }: BackupTableProps) => (
+export const BackupTable = ({ backups, showVmName, limit, onAction }: BackupTableProps) => (
   <DataTable
-    label="Backups"
+    label="VM backups"
     rows={backups}
+    limit={limit}
     getRowId={({ id }) => id}
     columns={[
       {
         header: 'Created',
-        cell: (backup) => (
-          <>
-            <TimeText at={backup.takenAt} />
-            <span className={`${DETAIL_CLASSES} min-w-32`}>{describeOrigin(backup)}</span>
-            <span className={DETAIL_CLASSES}>
-              {backup.wasRunning ? 'VM was running' : 'VM was stopped'}
-              {backup.wasFrozen && ', file systems frozen'}
-            </span>
-            {backup.retainedUntil && (
-              <span className={DETAIL_CLASSES}>
-                Retained until <TimeText at={backup.retainedUntil} />
-              </span>
-            )}
-          </>
-        ),
+        truncate: 'normal',
+        cell: ({ takenAt }) => <TimeText at={takenAt} />,
         sortValue: ({ takenAt }) => takenAt,
       },
       showVmName && {
         header: 'VM',
-        cell: ({ vm, isOrphaned }) => (
-          <>
-            <span className="whitespace-nowrap">{isOrphaned ? vm : <VmLink name={vm} />}</span>
-            {isOrphaned && <span className={DETAIL_CLASSES}>Deleted or moved</span>}
-          </>
-        ),
+        truncate: 'normal',
+        cell: ({ vm, isOrphaned }) => (isOrphaned ? `${vm} (deleted or moved)` : <VmLink name={vm} />),
         sortValue: ({ vm }) => vm,
       },
       {
-        header: 'Added data',
-        cell: ({ sizeBytes, isIncremental, readBytes }) => (
-          <>
-            <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span>
-            <span className={`${DETAIL_CLASSES} whitespace-nowrap`}>
-              {isIncremental ? 'Incremental' : 'Full'}, {formatBytes(readBytes)} read
-            </span>
-          </>
-        ),
-        sortValue: ({ sizeBytes }) => sizeBytes,
-        isDescendingFirst: true,
+        header: 'Verification',
+        cell: (backup) => <VerificationMark backup={backup} />,
+        sortValue: (backup) => getOutcome(backup).label,
       },
       {
         header: 'Location',
-        cell: ({ place, snapshotId }) => (
-          <>
-            <span className="block min-w-40">{describeLocation(place)}</span>
-            <span className={DETAIL_CLASSES}>restic snapshot {snapshotId.slice(0, 8)}</span>
-          </>
-        ),
+        truncate: 'normal',
+        cell: ({ place }) => describeLocation(place),
         sortValue: ({ place }) => describeLocation(place),
       },
+      { header: 'Origin', truncate: 'normal', cell: describeOrigin, sortValue: describeOrigin },
       {
-        header: 'Verification (boot test)',
-        cell: (backup) => <Verification backup={backup} />,
-        sortValue: (backup) => getOutcome(backup).label,
+        header: 'Added data',
+        align: 'right',
+        cell: ({ sizeBytes }) => formatBytes(sizeBytes),
+        sortValue: ({ sizeBytes }) => sizeBytes,
+        isDescendingFirst: true,
       },
     ]}
     actions={(backup) => <BackupActions backup={backup} onAction={(action) => onAction(action, backup)} />}
@@ -102,20 +79,35 @@ export const BackupTable = ({ backups, showVmName, onAction }: BackupTableProps)
   />
 );
 
-const Verification = ({ backup }: { readonly backup: VmBackup }) => {
-  const { damage, verification } = backup;
+export const BackupDrawer = ({ backup, onClose }: { readonly backup: VmBackup; readonly onClose: () => void }) => {
+  const { vm, takenAt, damage, verification, retainedUntil } = backup;
   const detail = damage ? BACKUP_DAMAGE_TEXTS[damage.reason] : verification?.message;
   return (
-    <>
-      <VerificationMark backup={backup} />
-      {detail && <span className={`${DETAIL_CLASSES} min-w-40`}>{capitalizeSentence(detail)}</span>}
-      {verification?.consoleText && (
-        <details className="text-xs">
-          <summary className="w-fit rounded-sm py-1 text-soft select-none">Console output</summary>
-          <pre className="max-w-xl font-mono whitespace-pre-wrap wrap-anywhere">{verification.consoleText}</pre>
-        </details>
-      )}
-    </>
+    <Drawer open title={`Backup of ${vm}`} description={<TimeText at={takenAt} />} onClose={onClose}>
+      <dl className="grid grid-cols-2 gap-4 wrap-anywhere">
+        <Fact name="Verification (boot test)" wide>
+          <VerificationMark backup={backup} />
+          {detail && <p>{capitalizeSentence(detail)}</p>}
+        </Fact>
+        <Fact name="Origin">{describeOrigin(backup)}</Fact>
+        <Fact name="State of the VM">
+          {backup.wasRunning ? 'Running' : 'Stopped'}
+          {backup.wasFrozen && ', file systems frozen'}
+        </Fact>
+        <Fact name="Type">
+          {backup.isIncremental ? 'Incremental' : 'Full'}, {formatBytes(backup.readBytes)} read
+        </Fact>
+        <Fact name="Added data">{formatBytes(backup.sizeBytes)}</Fact>
+        <Fact name="Location">{describeLocation(backup.place)}</Fact>
+        <Fact name="restic snapshot">{backup.snapshotId.slice(0, 8)}</Fact>
+        {retainedUntil && (
+          <Fact name="Retained until">
+            <TimeText at={retainedUntil} />
+          </Fact>
+        )}
+      </dl>
+      {verification?.consoleText && <CopyBlock label="Console output" text={verification.consoleText} />}
+    </Drawer>
   );
 };
 
@@ -128,7 +120,6 @@ const BackupActions = ({ backup, onAction }: BackupActionsProps) => {
     backup.retainedUntil && currentUser.role !== 'admin'
       ? 'Only an administrator can delete a backup before its retention ends.'
       : null;
-  const orphanedReason = backup.isOrphaned ? 'The VM was deleted or moved to another project.' : null;
   const name = `backup of ${backup.vm} from ${backup.takenAt.slice(0, 16).replace('T', ' ')} UTC`;
   return (
     <>
@@ -136,15 +127,9 @@ const BackupActions = ({ backup, onAction }: BackupActionsProps) => {
       <ActionMenu
         name={name}
         actions={[
-          { label: 'Browse files', disabledReason, onSelect: () => navigate(toBackupFilesHref(backup.id)) },
+          { label: 'Details', onSelect: () => onAction('details') },
           { label: 'Verify', disabledReason, onSelect: () => onAction('verify') },
           { label: 'Copy…', disabledReason, onSelect: () => onAction('copy') },
-          {
-            label: 'Restore in place…',
-            disabledReason: disabledReason ?? orphanedReason,
-            isDanger: true,
-            onSelect: () => onAction('restore-in-place'),
-          },
           {
             label: 'Delete…',
             disabledReason: disabledReason ?? retainedReason,

@@ -29,10 +29,10 @@ export const DeletedBackupsPanel = ({ vm: vmName }: { readonly vm: string | unde
   return (
     <>
       <ComputeFailure failure={undelete.failure} errorTitle="Failed to undelete the backup" />
-      <Panel title="Recently deleted" note={`${backups.length} can be undeleted`} actions={toggle} flush>
+      <Panel title="Recently deleted VM backups" note={`${backups.length} can be undeleted`} actions={toggle} flush>
         {isOpen && (
           <DataTable
-            label="Recently deleted"
+            label="Recently deleted VM backups"
             rows={backups}
             getRowId={({ id }) => id}
             columns={[

@@ -20,10 +20,7 @@ export const RestoreNotice = ({ vm, restore }: Props) => {
     <Notice tone={isStalled ? 'critical' : 'info'} title="This VM is being restored from a backup">
       <p className="wrap-anywhere">{describeRestore(restore)}</p>
       <ProgressBar label="Disk copy progress" percent={restore.percent} tone={isStalled ? 'warning' : 'accent'} />
-      <p>
-        The VM depends on its backup until the copy is complete. Until then, it cannot be migrated, cloned or backed up,
-        and its disks and snapshots cannot be changed.
-      </p>
+      <p>The VM depends on its backup until the copy is complete, and cannot be migrated or backed up.</p>
       {restore.canUndo && (
         <div>
           <Button size="small" icon={Undo2} onClick={() => setIsUndoing(true)}>

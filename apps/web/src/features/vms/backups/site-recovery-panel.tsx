@@ -11,8 +11,10 @@ import { pluralize } from '@quorate/core/text/format';
 import { useQuery } from '@tanstack/react-query';
 import { ArchiveRestore, CloudUpload } from 'lucide-react';
 import { useState } from 'react';
+import { CellLine, CellWarning } from '../../../components/cell-parts';
 import { ComputeFailure, JobNotice, LINK_CLASSES } from '../../../components/compute-components';
 import { ConfirmDialog } from '../../../components/confirm-dialog';
+import { Help } from '../../../components/help';
 import { ListState } from '../../../components/list-state';
 import { usePageContext } from '../../../components/page-context';
 import { PageLink } from '../../../components/page-link';
@@ -35,17 +37,17 @@ const KIND_LABELS = { file: 'File', image: 'Image', vm: 'VM' } as const;
 const STATE_TONES = { available: 'ok', missing: 'critical', deleted: 'neutral' } as const;
 const ROWS_PER_PAGE = 100;
 
+const HELP = (
+  <Help
+    topic="site recovery"
+    text="Only the backups in the object store survive the loss of all hosts."
+    to="guides/disaster-recovery"
+  />
+);
+
 const COLUMNS: readonly Column<SiteItem>[] = [
-  {
-    header: 'Name',
-    cell: ({ kind, name }) => (
-      <>
-        {name}
-        <span className="block text-xs text-soft">{KIND_LABELS[kind]}</span>
-      </>
-    ),
-    sortValue: ({ name }) => name,
-  },
+  { header: 'Name', truncate: 'wide', cell: ({ name }) => name, sortValue: ({ name }) => name },
+  { header: 'Type', cell: ({ kind }) => KIND_LABELS[kind], sortValue: ({ kind }) => kind },
   {
     header: 'State',
     cell: ({ state }) => <StatusLabel tone={STATE_TONES[state]}>{state}</StatusLabel>,
@@ -54,10 +56,10 @@ const COLUMNS: readonly Column<SiteItem>[] = [
   {
     header: 'Off-site backup',
     cell: ({ backedUpAt, warning }) => (
-      <>
+      <CellLine>
         {backedUpAt === null ? <StatusLabel tone="warning">none</StatusLabel> : <RelativeTime at={backedUpAt} />}
-        {warning && <span className="block whitespace-normal text-xs text-soft">{warning}</span>}
-      </>
+        <CellWarning text={warning} />
+      </CellLine>
     ),
     sortValue: ({ backedUpAt }) => backedUpAt ?? '',
   },
@@ -78,15 +80,17 @@ export const SiteRecoveryPanel = () => {
     run: (_input: undefined, idempotency) => api.site.upload.mutate(undefined, idempotency),
   });
   const failure = query.error && toApiFailure(query.error);
-  if (!canRead) return <Empty icon={CloudUpload} title="Site recovery requires the operator role" />;
-  if (failure?.code === 'CONFLICT')
+  if (!canRead || failure?.code === 'CONFLICT')
     return (
-      <Empty icon={CloudUpload} title="Site recovery is not available">
-        <p className="max-w-prose">{failure.message}</p>
-        <PageLink href="/backups?policy=edit" className={LINK_CLASSES}>
-          Configure an object store
-        </PageLink>
-      </Empty>
+      <Panel title="Site recovery" note={HELP}>
+        <Empty icon={CloudUpload} title={failure ? capitalizeSentence(failure.message) : 'Requires the operator role'}>
+          {canRead && (
+            <PageLink href="/backups?tab=destinations&policy=edit" className={LINK_CLASSES}>
+              Configure an object store
+            </PageLink>
+          )}
+        </Empty>
+      </Panel>
     );
   const items = (query.data?.items ?? []).toSorted((a, b) => Number(hasProblem(b)) - Number(hasProblem(a)));
   const pages = { hasNextPage: items.length > rowCount, fetchNextPage: () => setRowCount(rowCount + ROWS_PER_PAGE) };
@@ -129,7 +133,11 @@ export const SiteRecoveryPanel = () => {
       <ComputeFailure failure={upload.failure} errorTitle="Failed to start the upload" />
       <Panel
         title="Site recovery"
-        note={query.data && `Only the backups in ${query.data.location} survive the loss of all hosts.`}
+        note={
+          <>
+            {query.data?.location} {HELP}
+          </>
+        }
         actions={actions}
         flush
       >
@@ -209,8 +217,8 @@ const RestoreSiteDialog = ({ status: { unreachableNodes: lostNodes }, onStarted,
     >
       <p>All missing files, images and VMs will be restored from the object store. Each VM keeps its identity.</p>
       {lostNodes.length > 0 && (
-        <Notice tone="warning" title={`These unreachable nodes will be deleted: ${lostNodes.join(', ')}`}>
-          <p>Make sure that the nodes are permanently down. Otherwise, their VMs will run twice.</p>
+        <Notice tone="warning" title={`These unreachable hosts will be deleted: ${lostNodes.join(', ')}`}>
+          <p>Make sure that the hosts are permanently down. Otherwise, their VMs will run twice.</p>
         </Notice>
       )}
       <p>

@@ -15,7 +15,7 @@ import { type BackupDestination, listBackupDestinations } from './backup-destina
 const AUTOMATIC: BackupDestination = { value: 'automatic', label: 'Automatic', input: {}, isOnSameNode: false };
 
 /**
- * Loads the destinations for the dialogs that create and schedule VM backups. Pass the result to `DestinationField`.
+ * Loads the destinations for the dialogs that create and copy VM backups. Pass the result to `DestinationField`.
  * @returns `toInput` gives the request fields for a value of the form's `destination` field. `blockedReason` says why
  *   the form cannot be submitted yet, or is null.
  */
@@ -66,16 +66,16 @@ export const DestinationField = ({ destinations, isLoading, find }: ReturnType<t
       {exposedTo.length > 0 && (
         <Notice tone="warning" title="This destination cannot store backups">
           <p>
-            Root could delete the backups on these nodes, which are not trusted: {formatList([...exposedTo])}. Choose
-            another destination. An administrator can also select “Trust with backups” for a node on the Hosts page, or
-            restrict a shared pool to trusted nodes.
+            Root could delete the backups on these hosts, which are not trusted: {formatList([...exposedTo])}. Choose
+            another destination. An administrator can also select “Trust with backups” for a host on the Hosts page, or
+            restrict a shared pool to trusted hosts.
           </p>
         </Notice>
       )}
       {chosen?.isOnSameNode && exposedTo.length === 0 && (
-        <Notice tone="warning" title="This destination is on the same node as the VM">
+        <Notice tone="warning" title="This destination is on the same host as the VM">
           <p>
-            If the node's disk fails, you will lose both the VM and the backup. If possible, choose another node, shared
+            If the host's disk fails, you will lose both the VM and the backup. If possible, choose another host, shared
             storage or an object store (S3).
           </p>
         </Notice>

@@ -3,6 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { LifeBuoy } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
+import { Help } from '../../components/help';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { usePageContext } from '../../components/page-context';
 import { describeKit } from '../../components/recovery-kit/describe-kit';
@@ -38,7 +39,13 @@ export const RecoveryKitPanel = () => {
     <Panel
       id="recovery-kit"
       title="Recovery kit"
-      note="CA key and cluster key in one encrypted file"
+      note={
+        <Help
+          topic="the recovery kit"
+          text="One encrypted file with the keys that a restore on new hosts requires."
+          to="guides/off-site-backups"
+        />
+      }
       actions={
         <Button
           size="small"
@@ -65,7 +72,7 @@ export const RecoveryKitPanel = () => {
             <StatusLabel tone={description.tone} pill>
               {description.label}
             </StatusLabel>
-            <span className="max-w-prose text-soft">{description.message}</span>
+            {description.tone !== 'ok' && <span className="text-soft">{description.message}</span>}
           </p>
         )}
         {lastKit && (

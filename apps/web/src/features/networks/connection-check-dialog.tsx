@@ -9,6 +9,7 @@ import {
 import { useQuery } from '@tanstack/react-query';
 import { Route } from 'lucide-react';
 import { useId } from 'react';
+import { ActionDialog } from '../../components/action-dialog';
 import { Code } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { FormSelect, FormText } from '../../components/form/fields';
@@ -25,7 +26,6 @@ import { getFullName, toNameOption } from '../../lib/resources';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
-import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
 
@@ -54,8 +54,23 @@ const toInput = ({ from, to, protocol, port, network }: ReturnType<typeof toDraf
   network: toOptional(network),
 });
 
+const CLOSED = { check: null, from: null, to: null, protocol: null, port: null, network: null };
+
+/** Opens the connection check. `?check=1` does the same. */
+export const ConnectionCheckButton = () => {
+  const [params, updateQuery] = useQueryParams();
+  return (
+    <>
+      <Button icon={Route} onClick={() => updateQuery({ check: '1' })}>
+        Check connection…
+      </Button>
+      {params.has('check') && <ConnectionCheckDialog onClose={() => updateQuery(CLOSED)} />}
+    </>
+  );
+};
+
 /** Shows whether the rules allow a connection, like `quorate network explain`. The URL holds the submitted values. */
-export const ConnectionCheckPanel = () => {
+const ConnectionCheckDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const [params, updateQuery] = useQueryParams();
   const { form, control, values } = useApiForm({
     schema: ExplainConnectionInputSchema,
@@ -69,10 +84,20 @@ export const ConnectionCheckPanel = () => {
   const vms = networks.flatMap((network) => network.status.vms.map(({ name }) => name));
   const id = useId();
   return (
-    <Panel title="Connection check" note="Evaluates the configured rules. No packets are sent.">
+    <ActionDialog
+      title="Connection check"
+      description="Evaluates the configured rules. No packets are sent."
+      verb="Check connection"
+      cancelLabel="Done"
+      icon={Route}
+      variant="primary"
+      action={{ formId: id }}
+      onClose={onClose}
+    >
       <Form
         form={form}
-        className="grid items-start gap-3 sm:grid-cols-2 xl:grid-cols-[2fr_2fr_1fr_1fr_1fr]"
+        id={id}
+        className="grid items-start gap-3 sm:grid-cols-2"
         onSubmit={() => updateQuery(form.getValues())}
       >
         <FormText
@@ -80,7 +105,7 @@ export const ConnectionCheckPanel = () => {
           name="from"
           label="Source"
           list={`${id}-from`}
-          hint={`A VM, an IP address, or ${PROXY_SOURCE} for load balancers, port forwards and quorate ssh.`}
+          hint={`A VM, an IP address, or ${PROXY_SOURCE} (load balancers, port forwards and SSH).`}
           required
           mono
         />
@@ -105,18 +130,13 @@ export const ConnectionCheckPanel = () => {
           label="Network"
           options={[{ value: '', label: 'Automatic' }, ...networks.map(toNameOption)]}
         />
-        <div className="col-span-full">
-          <Button type="submit" variant="primary" icon={Route}>
-            Check connection
-          </Button>
-        </div>
       </Form>
       {submitted && (
-        <div className="flex flex-col gap-3 pt-4 wrap-anywhere">
+        <div className="flex flex-col gap-3 wrap-anywhere">
           <Explanation input={submitted} />
         </div>
       )}
-    </Panel>
+    </ActionDialog>
   );
 };
 

@@ -1,0 +1,41 @@
+// Parts of a table cell that keep its row on one line.
+
+import type { Metadata } from '@quorate/core/resources/metadata';
+import { Tag, TriangleAlert } from 'lucide-react';
+import type { ReactNode } from 'react';
+import { Tooltip } from '../ui/tooltip';
+
+const ICON_BUTTON = '-my-1 inline-grid size-6 shrink-0 place-items-center rounded-full';
+
+/** Lays out its children in one line. */
+export const CellLine = ({ children }: { readonly children: ReactNode }) => (
+  <span className="inline-flex max-w-full items-center gap-1.5 align-top sm:whitespace-nowrap">{children}</span>
+);
+
+/** A warning that is cut off at the end of the line. Hovering, focusing or tapping it shows the whole text. */
+export const CellWarning = ({ text }: { readonly text: string | null | undefined }) =>
+  text ? (
+    <Tooltip text={text} opensOnClick>
+      <button
+        type="button"
+        className="-my-1 inline-flex min-h-6 max-w-44 min-w-0 items-center gap-1 text-xs text-warning"
+      >
+        <TriangleAlert aria-hidden className="size-3.5 shrink-0" />
+        <span className="truncate">{text}</span>
+      </button>
+    </Tooltip>
+  ) : null;
+
+/** An icon with the description and the labels of a resource. Renders nothing if it has neither. */
+export const MetadataMark = ({ metadata: { fullName, description, labels } }: { readonly metadata: Metadata }) => {
+  const pairs = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
+  const text = [description, pairs.join(', ')].filter(Boolean).join(' · ');
+  return text === '' ? null : (
+    <Tooltip text={text} opensOnClick>
+      <button type="button" className={`${ICON_BUTTON} text-faint hover:text-ink`}>
+        <Tag aria-hidden className="size-3.5" />
+        <span className="sr-only">{`Description and labels of ${fullName}: ${text}`}</span>
+      </button>
+    </Tooltip>
+  );
+};
