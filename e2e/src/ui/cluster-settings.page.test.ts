@@ -6,20 +6,30 @@ import { test } from './testing/simulated-fixtures';
 
 test.use({ replicaOptions: { settings: { node: { heartbeat: '2s' } } } });
 
-test('shows an override, and saves a lease after it has explained an invalid one', async ({ page }) => {
+test('shows an override, and saves a delay after it has explained an invalid one', async ({ page }) => {
   await goTo(page, '/settings');
-  const leases = page.getByRole('region', { name: 'Leases and heartbeats' });
-  await expect(leases).toContainText('Overridden on host-0 by /etc/quorate/quorate.yaml:1: 2s');
-  await leases.getByRole('button', { name: 'Edit' }).click();
+  const failover = page.getByRole('region', { name: 'Failover' });
+  await expect(failover).toContainText('Overridden on host-0 by /etc/quorate/quorate.yaml:1: 2s');
+  await failover.getByRole('button', { name: 'Edit' }).click();
   const dialog = page.getByRole('dialog');
-  await dialog.getByLabel('node.lease').fill('1s');
+  await dialog.getByLabel('HA failover delay').fill('1s');
   await expect(dialog).toContainText('also applies to running HA VMs');
   await page.keyboard.press('Enter');
   await expect(dialog).toContainText('between 6s and 10m');
-  await dialog.getByLabel('node.lease').fill('1m');
+  await dialog.getByLabel('HA failover delay').fill('1m');
   await dialog.getByRole('button', { name: 'Save' }).click();
-  await expect(leases.getByRole('definition').first()).toHaveText('1m');
+  await expect(failover.getByRole('definition').first()).toHaveText('1m');
   await expectAccessibleAndResponsive(page, 'cluster-settings');
+});
+
+test('shows and accepts sizes with units', async ({ page }) => {
+  await goTo(page, '/settings');
+  const section = page.getByRole('region', { name: 'Data and jobs' });
+  await expect(section).toContainText(/Space for files\s*32 GiB/);
+  await section.getByRole('button', { name: 'Edit' }).click();
+  await page.getByRole('dialog').getByLabel('Space for files').fill('64GiB');
+  await page.keyboard.press('Enter');
+  await expect(section).toContainText(/Space for files\s*64 GiB/);
 });
 
 test('sets up single sign-on, keeps its secret in an edit, and removes it', { tag: '@extended' }, async ({ page }) => {
@@ -28,17 +38,17 @@ test('sets up single sign-on, keeps its secret in an edit, and removes it', { ta
   const dialog = page.getByRole('dialog');
   const edit = async (values: Record<string, string>): Promise<void> => {
     await section.getByRole('button', { name: 'Edit' }).click();
-    for (const [key, value] of Object.entries(values)) await dialog.getByLabel(`access.oidc.${key}`).fill(value);
+    for (const [key, value] of Object.entries(values)) await dialog.getByLabel(key, { exact: true }).fill(value);
   };
   const save = async (): Promise<void> => {
     await dialog.getByRole('button', { name: 'Save' }).click();
     await expect(dialog).toBeHidden();
   };
-  await edit({ issuer: 'https://id.example.com', client_id: 'q', client_secret: 'x', role_map: '{"a":"admin"}' });
+  await edit({ 'Issuer URL': 'https://id.example.com', 'Client ID': 'q', 'Client secret': 'x', 'Role map': '{"a":"admin"}' });
   await expectAccessibleAndResponsive(page, 'cluster-settings-oidc');
   await save();
   await expect(section).toContainText('(hidden)');
-  await edit({ label: 'Example ID' });
+  await edit({ 'Button label': 'Example ID' });
   await save();
   await expect(section).toContainText(/\(hidden\).*Example ID/);
   await edit({});

@@ -49,25 +49,31 @@ export const IncidentMessage = ({ incident }: IncidentProps) => (
   </StatusMessage>
 );
 
-/** `children` replaces the link to the incident's timeline. */
-export const IncidentCard = ({ incident, children }: IncidentProps & { readonly children?: ReactNode }) => {
+type IncidentCardProps = IncidentProps & {
+  /** Omits the advice, and on a phone also the summary. The incident's own page has both. */
+  readonly isBrief?: boolean;
+  /** Replaces the link to the incident's timeline. */
+  readonly children?: ReactNode;
+};
+
+export const IncidentCard = ({ incident, isBrief = false, children }: IncidentCardProps) => {
   const isOpen = incident.until === null;
   const style = TONE_STYLES[isOpen ? incident.severity : 'neutral'];
   return (
     <article
       aria-label={incident.title}
-      className={`flex flex-wrap items-center gap-x-4 gap-y-2 rounded-xl border px-4 py-3 ${style.fill} ${style.edge}`}
+      className={`flex flex-wrap items-center gap-x-3 gap-y-1 rounded-xl border px-4 py-2 ${style.fill} ${style.edge}`}
     >
-      <style.icon aria-hidden className={`size-7 shrink-0 max-sm:hidden ${style.text}`} />
+      <style.icon aria-hidden className={`size-5 shrink-0 max-sm:hidden ${style.text}`} />
       <div className="flex min-w-0 grow basis-64 flex-col gap-0.5 wrap-anywhere">
-        <h2 className="text-lg leading-tight font-semibold text-balance">
+        <h2 className="font-semibold sm:text-base">
           {isOpen ? <span className="sr-only">{incident.severity}: </span> : 'Ended: '}
           {incident.title}
         </h2>
-        <p>
+        <p className={isBrief ? 'max-sm:sr-only' : undefined}>
           <Summary incident={incident} />
         </p>
-        {isOpen && (
+        {isOpen && !isBrief && (
           <p className="text-soft">
             <TextWithTimes text={incident.nextStep.text} />
           </p>

@@ -51,9 +51,8 @@ const SetupSchema = z.object({
   voters: z.number().int(),
   nodes: z.number().int(),
   hasSharedPool: z.boolean(),
-  firstVm: z.string().nullable().describe('The VM that is closest to being protected. Null without VMs.'),
-  isRestartable: z.boolean().describe('True if `firstVm` restarts after the failure of its host.'),
-  isBackedUp: z.boolean().describe('True if `firstVm` has a recent verified backup.'),
+  hasVms: z.boolean(),
+  hasHaVm: z.boolean().describe('True if any VM has high availability, whether or not it is running.'),
 });
 export type SafetySetup = z.infer<typeof SetupSchema>;
 

@@ -7,7 +7,7 @@ import { z } from 'zod';
 /** The cluster settings, in the sections in which the dashboard edits them. */
 export const SETTING_SECTIONS = [
   { title: 'Virtual IP', keys: ['virtual_ip.address', 'virtual_ip.interface', 'virtual_ip.load_balanced'] },
-  { title: 'Leases and heartbeats', keys: ['node.lease', 'node.heartbeat', 'workers.lease'] },
+  { title: 'Failover', keys: ['node.lease', 'node.heartbeat', 'workers.lease'] },
   {
     title: 'Single sign-on (OIDC)',
     keys: [

@@ -7,12 +7,12 @@ export const listSettingsNotes = ({ replicas, nodeLease }: ClusterSettings): str
   const { configuredMs, grantedMs, longestMs } = nodeLease;
   const pending = replicas.filter(({ isCurrent }) => !isCurrent).map(({ name }) => name);
   const notes = replicas.flatMap(({ name, problems }) =>
-    problems.map(({ key, reason }) => `Replica ${name} cannot apply ${key}: ${reason}.`),
+    problems.map(({ key, reason }) => `Host ${name} cannot apply ${key}: ${reason}.`),
   );
-  if (pending.length > 0) notes.push(`These replicas have not received the last change yet: ${pending.join(', ')}.`);
+  if (pending.length > 0) notes.push(`These hosts have not received the last change yet: ${pending.join(', ')}.`);
   if (grantedMs < configuredMs)
-    notes.push(`The HA lease stays at ${formatDuration(grantedMs)} until every replica has stored the longer one.`);
+    notes.push(`The HA failover delay stays at ${formatDuration(grantedMs)} until every host has stored the longer one.`);
   if (longestMs > configuredMs)
-    notes.push(`A failover waits ${formatDuration(longestMs)} as long as a node can hold a lease of that length.`);
+    notes.push(`A failover waits ${formatDuration(longestMs)} as long as a host may still use that delay.`);
   return notes;
 };

@@ -88,12 +88,7 @@ export const assessSafety = (facts: SafetyFacts, scope: SafetyScope): SafetyRepo
       .filter(lacksBackup)
       .sort((a, b) => GAP_ORDER.indexOf(a.gap ?? '') - GAP_ORDER.indexOf(b.gap ?? ''))
       .slice(0, MAX_BACKUP_GAPS),
-    setup: scope.isRestricted
-      ? null
-      : describeSetup(facts, (vm) => ({
-          isRestartable: vm.isRunning && !staysDown(vm),
-          isBackedUp: backedUp.has(vm.name),
-        })),
+    setup: scope.isRestricted ? null : describeSetup(facts),
   };
 };
 
@@ -189,19 +184,10 @@ const compareRisk = (a: Risk, b: Risk): number =>
   b.downCount - a.downCount ||
   (a.name < b.name ? -1 : 1);
 
-const describeSetup = (
-  { status, nodes, vms, hasSharedPool }: SafetyFacts,
-  getProtection: (vm: PredictedVm) => Pick<SafetySetup, 'isRestartable' | 'isBackedUp'>,
-): SafetySetup => {
-  let best = { firstVm: null as string | null, isRestartable: false, isBackedUp: false };
-  let bestScore = -1;
-  for (const vm of vms) {
-    const protection = getProtection(vm);
-    const score = 2 * Number(protection.isRestartable) + Number(protection.isBackedUp);
-    if (score <= bestScore) continue;
-    best = { firstVm: vm.name, ...protection };
-    bestScore = score;
-  }
-  const voters = status.members.filter(({ role }) => role === 'voter').length;
-  return { voters, nodes: nodes.length, hasSharedPool, ...best };
-};
+const describeSetup = ({ status, nodes, vms, hasSharedPool }: SafetyFacts): SafetySetup => ({
+  voters: status.members.filter(({ role }) => role === 'voter').length,
+  nodes: nodes.length,
+  hasSharedPool,
+  hasVms: vms.length > 0,
+  hasHaVm: vms.some(({ ha }) => ha),
+});

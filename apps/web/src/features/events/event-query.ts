@@ -1,6 +1,6 @@
 import type { Trpc } from '../../lib/api-context';
 
-const RECENT_EVENT_COUNT = 5;
+const RECENT_EVENT_COUNT = 8;
 
 /**
  * Returns the query options for the most recent events. The live status stream invalidates the query whenever the

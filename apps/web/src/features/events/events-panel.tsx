@@ -1,17 +1,16 @@
 'use client';
 
-import type { QuorateEvent } from '@quorate/core/events/event';
 import { useQuery } from '@tanstack/react-query';
 import { History } from 'lucide-react';
-import { EVENT_STYLES } from '../../components/event-styles';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
-import { TextWithTimes } from '../../components/text-with-times';
-import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
+import { navigate } from '../../lib/navigate';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { recentEventsQuery } from './event-query';
+import { LogLine } from './log-line';
+import { toEventItem } from './log-query';
 
 /** The overview's list of the most recent events. */
 export const EventsPanel = () => {
@@ -19,13 +18,13 @@ export const EventsPanel = () => {
   const events = query.data?.events ?? [];
   return (
     <Panel
-      title="Recent events"
+      title="Recent activity"
       actions={
         <PageLink
           href="/events"
           className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink"
         >
-          All events
+          Open the log
         </PageLink>
       }
       flush
@@ -38,7 +37,9 @@ export const EventsPanel = () => {
       >
         <ol aria-label="Recent events" className="divide-y divide-line">
           {events.map((event) => (
-            <EventItem key={event.id} event={event} />
+            <li key={event.id}>
+<LogLine item={toEventItem(event)} onChange={({ subject }) => navigate(`/events?subject=${encodeURIComponent(subject ?? '')}`)} />
+</li>
           ))}
         </ol>
       </ListState>
@@ -46,26 +47,3 @@ export const EventsPanel = () => {
   );
 };
 
-const EventItem = ({ event }: { readonly event: QuorateEvent }) => {
-  const style = EVENT_STYLES[event.type];
-  const Icon = style.icon;
-  return (
-    <li className="flex items-start gap-3 px-4 py-2">
-      <Icon aria-hidden className="mt-0.5 size-4 shrink-0 text-faint" />
-      <div className="min-w-0 grow">
-        <p className="wrap-anywhere">
-          {style.before} <span className="font-medium">{event.subject}</span> {style.after}
-        </p>
-        {event.detail !== '' && (
-          <p className="line-clamp-1 text-xs wrap-anywhere text-soft">
-            <TextWithTimes text={event.detail} />
-          </p>
-        )}
-      </div>
-      <p className="flex shrink-0 flex-col items-end text-xs text-faint">
-        <TimeText at={event.at} />
-        <span>on {event.event_src_id}</span>
-      </p>
-    </li>
-  );
-};

@@ -23,7 +23,7 @@ export const ExampleOffer = () => {
   const { disabledReasonFor } = usePageContext();
   const { report } = useSafety();
   const project = useProject();
-  const isEmpty = report?.setup?.firstVm === null && report.setup.hasSharedPool;
+  const isEmpty = report?.setup?.hasVms === false && report.setup.hasSharedPool;
   const isLab = useHasLabResources(isEmpty && (project === null || project === 'default'));
   const apply = useApplyExample((report?.hosts ?? []).flatMap(({ name, isNode }) => (isNode ? [name] : [])));
   if (apply.isIdle && !isLab) return null;

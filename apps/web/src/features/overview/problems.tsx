@@ -8,7 +8,7 @@ import { Panel } from '../../ui/panel';
 import { useDismissed } from './dismissed';
 import { SafetyVerdictBanner } from './safety-verdict';
 
-/** The top of the overview: the open incidents or else the verdict, and the failing health checks as collapsed evidence. */
+/** The top of the overview: the open incidents or else the verdict. An incident's page lists its health checks. */
 export const Problems = () => {
   const { incidents, healthChecks, quorum } = usePageContext().status;
   const evidence = healthChecks.filter(({ severity }) => severity !== 'info');
@@ -21,11 +21,11 @@ export const Problems = () => {
       ) : (
         <section aria-label="Open incidents" className="flex flex-col gap-2">
           {shown.map((incident) => (
-            <IncidentCard key={incident.id} incident={incident} />
+            <IncidentCard key={incident.id} incident={incident} isBrief />
           ))}
         </section>
       )}
-      {evidence.length > 0 && (
+      {evidence.length > 0 && shown.length === 0 && (
         <details className="rounded-xl border border-line">
           <summary className="rounded-xl px-4 py-2 text-soft select-none">
             Failing health checks: {evidence.length}

@@ -1,10 +1,13 @@
 'use client';
 
 import { type SafetyVerdict, toSafetyVerdict } from '@quorate/core/safety/describe-safety';
+import { ShieldCheck } from 'lucide-react';
 import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useSafety } from '../../lib/compute-queries';
+import { navigate } from '../../lib/navigate';
 import { useProject } from '../../lib/project-context';
+import { Button } from '../../ui/button';
 import { TONE_STYLES, type Tone } from '../../ui/tone';
 
 const TONES = {
@@ -18,7 +21,7 @@ const TONES = {
 
 /** The overview's headline, which combines the quorum, the health checks and the protection of the VMs. */
 export const SafetyVerdictBanner = () => {
-  const { status, isStale } = usePageContext();
+  const { status, isStale, disabledReasonFor } = usePageContext();
   const project = useProject();
   const { query, report } = useSafety();
   const verdict = toSafetyVerdict(status, report);
@@ -27,14 +30,12 @@ export const SafetyVerdictBanner = () => {
   return (
     <section
       aria-label="Safety"
-      className={`flex min-h-20 flex-wrap items-center gap-x-4 gap-y-2 rounded-xl border px-4 py-3 ${style.fill} ${style.edge}`}
+      className={`flex min-h-12 items-center gap-3 rounded-xl border px-4 py-2 ${style.fill} ${style.edge}`}
     >
-      <style.icon aria-hidden className={`size-7 shrink-0 max-sm:hidden ${style.text}`} />
-      <div className="flex min-w-0 grow basis-64 flex-col gap-0.5">
-        <h2 className="text-xl leading-tight font-semibold text-balance">
-          {isLoading ? 'Checking the VMs…' : verdict.headline}
-        </h2>
-        <p className="text-soft">
+      <style.icon aria-hidden className={`size-5 shrink-0 ${style.text}`} />
+      <div className="flex min-w-0 grow flex-wrap items-baseline gap-x-3">
+        <h2 className="font-semibold sm:text-base">{isLoading ? 'Checking the VMs…' : verdict.headline}</h2>
+        <p className={`text-soft ${verdict.level === 'critical' ? '' : 'max-sm:sr-only'}`}>
           {isStale && (
             <>
               As of <TimeText at={status.observedAt} />.{' '}
@@ -44,6 +45,16 @@ export const SafetyVerdictBanner = () => {
           {project !== null && report !== null && ` Only the VMs of project ${project} are included.`}
         </p>
       </div>
+      {report !== null && report.vms.withoutFailover + report.vms.withoutBackup > 0 && (
+        <Button
+          size="small"
+          icon={ShieldCheck}
+          disabledReason={disabledReasonFor('developer')}
+          onClick={() => navigate('/?protect=1')}
+        >
+          Protect…
+        </Button>
+      )}
     </section>
   );
 };

@@ -7,6 +7,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Pencil } from 'lucide-react';
 import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
+import { Help } from '../../components/help';
 import { useRuleDisabledReason } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
@@ -16,6 +17,7 @@ import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { WarningText } from '../../ui/warning-text';
+import { formatSetting, getSettingField } from './setting-fields';
 import { type EditedSection, SettingsDialog } from './settings-dialog';
 import { clusterSettingsQuery } from './settings-query';
 
@@ -45,7 +47,13 @@ const SectionList = ({ data, onEdit }: SectionListProps) => {
   const disabledReason = useRuleDisabledReason('admin', null);
   const notes = listSettingsNotes(data);
   return (
-    <Panel title="Cluster settings" note="apply to all replicas and nodes" flush>
+    <Panel title="Cluster settings" note={
+        data.setAt !== null && (
+          <>
+            Last changed by {data.setBy} <RelativeTime at={data.setAt} />
+          </>
+        )
+      } flush>
       {notes.length > 0 && (
         <div className="border-b border-line p-4">
           <Notice tone="warning" title="Some settings are not in effect everywhere">
@@ -60,7 +68,7 @@ const SectionList = ({ data, onEdit }: SectionListProps) => {
         const isOff = settings.every(({ value, overrides }) => value === null && overrides.length === 0);
         const isGroup = SETTING_GROUPS.some((group) => keys[0].startsWith(`${group}.`));
         return (
-          <section key={title} aria-label={title} className="flex flex-col gap-1 border-b border-line px-4 py-3">
+          <section key={title} aria-label={title} className="flex flex-col gap-1 border-line px-4 py-2 not-last:border-b">
             <div className="flex items-center justify-between gap-4">
               <h3 className="text-sm font-semibold">{title}</h3>
               <Button
@@ -85,30 +93,28 @@ const SectionList = ({ data, onEdit }: SectionListProps) => {
           </section>
         );
       })}
-      <p className="px-4 py-3 text-xs text-soft">
-        {data.setAt !== null && (
-          <>
-            Last changed by {data.setBy} <RelativeTime at={data.setAt} />.{' '}
-          </>
-        )}
-        A value in a replica's configuration file, environment or flags overrides the cluster setting on that replica.
-      </p>
     </Panel>
   );
 };
 
-const SettingRow = ({ setting: { key, value, defaultValue, overrides } }: { readonly setting: ClusterSetting }) => (
-  <div className="grid grid-cols-1 gap-x-6 lg:grid-cols-[minmax(0,16rem)_minmax(0,1fr)]">
-    <dt className="font-mono text-xs leading-5 font-medium wrap-anywhere">{key}</dt>
-    <dd className="flex min-w-0 flex-col text-xs leading-5 wrap-anywhere">
-      <span className={`line-clamp-3 font-mono ${value === null ? 'text-soft' : ''}`}>
-        {value ?? (defaultValue === null ? 'not set' : `${defaultValue} (default)`)}
-      </span>
-      {overrides.map((override) => (
-        <WarningText key={override.replica}>
-          Overridden on {override.replica} by {override.source}: {override.value ?? 'not set'}
-        </WarningText>
-      ))}
-    </dd>
-  </div>
-);
+const SettingRow = ({ setting }: { readonly setting: ClusterSetting }) => {
+  const { key, value, defaultValue, description, overrides } = setting;
+  const { label, help = description } = getSettingField(key);
+  return (
+    <div className="grid grid-cols-2 gap-x-6 sm:grid-cols-[18rem_minmax(0,1fr)]">
+      <dt className="text-soft">
+        {label} <Help topic={label} text={help} />
+      </dt>
+      <dd className="flex min-w-0 flex-col wrap-anywhere">
+        <span className={`truncate ${value === null ? '' : 'font-semibold'}`}>
+          {formatSetting(key, value ?? defaultValue)}
+        </span>
+        {overrides.map((override) => (
+          <WarningText key={override.replica}>
+            Overridden on {override.replica} by {override.source}: {formatSetting(key, override.value)}
+          </WarningText>
+        ))}
+      </dd>
+    </div>
+  );
+};

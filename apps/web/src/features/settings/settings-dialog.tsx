@@ -9,6 +9,7 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Notice } from '../../ui/notice';
+import { formatSetting, fromFieldText, getSettingField, toFieldText } from './setting-fields';
 
 /** The settings of one section, as they were when the dialog was opened. */
 export type EditedSection = {
@@ -25,10 +26,10 @@ const EFFECTS: Readonly<Record<string, string>> = {
   virtual_ip:
     'The current virtual IP is released immediately. Clients and published load balancers that use it are disconnected.',
   'node.lease':
-    'The new lease also applies to running HA VMs. With a shorter lease, a shorter outage of the cluster powers off those whose disks are not in Ceph.',
+    'The new delay also applies to running HA VMs. With a shorter delay, a shorter outage of the cluster powers off those whose disks are not in Ceph.',
   'access.oidc': 'The change applies to new sign-ins. Existing sessions stay valid until you revoke them.',
   'access.passkey_domain': 'Passkeys that were created for another domain stop working.',
-  'membership.admission_role': 'A user who can add a replica can gain administrator access.',
+  'membership.admission_role': 'A user who can add a host can gain administrator access.',
 };
 const EXAMPLES: Readonly<Record<string, string>> = {
   'virtual_ip.address': '10.0.0.100',
@@ -48,7 +49,8 @@ const toInput = (section: EditedSection, { isEnabled, fields }: Draft) => {
   const changes = section.settings.flatMap(({ key, value, isSecret }, index) => {
     const text = fields[index]?.text.trim() ?? '';
     if (isSecret && fields[index]?.isRemoved) return [{ key, text: '' }];
-    return text === (isSecret ? '' : (value?.trim() ?? '')) ? [] : [{ key, text }];
+    const stored = isSecret ? '' : toFieldText(key, value).trim();
+    return text === stored ? [] : [{ key, text: fromFieldText(key, text) }];
   });
   return {
     set: Object.fromEntries(changes.filter(({ text }) => text !== '').map(({ key, text }) => [key, text])),
@@ -71,7 +73,7 @@ export const SettingsDialog = ({
   const { title, settings } = section;
   const defaultValues: Draft = {
     isEnabled: true,
-    fields: settings.map(({ value, isSecret }) => ({ text: isSecret ? '' : (value ?? ''), isRemoved: false })),
+    fields: settings.map(({ key, value, isSecret }) => ({ text: isSecret ? '' : toFieldText(key, value), isRemoved: false })),
   };
   const { form, control, values } = useApiForm({
     schema: UpdateSettingsInputSchema,
@@ -92,7 +94,7 @@ export const SettingsDialog = ({
     <FormDialog
       form={form}
       title={`Edit ${title}`}
-      description="The settings apply to all replicas. An empty field uses the default."
+      description="The settings apply to all hosts. An empty field uses the default."
       verb="Save"
       rule="admin"
       disabledReason={changedUnits.size === 0 ? 'No setting was changed.' : null}
@@ -125,21 +127,22 @@ type SettingFieldProps = Pick<FieldProps<Draft, Input>, 'control'> & {
 const SettingField = ({ control, setting, index }: SettingFieldProps) => {
   const { key, type, choices, description, defaultValue, isSecret, value, overrides } = setting;
   const overridden = overrides.map(({ replica }) => replica).join(', ');
-  const hint = overridden === '' ? description : `${description} This value is overridden on ${overridden}.`;
-  const field = { control, name: `fields.${index}.text`, label: key, hint } as const;
+  const { label, help = description } = getSettingField(key);
+  const hint = overridden === '' ? help : `${help} This value is overridden on ${overridden}.`;
+  const field = { control, name: `fields.${index}.text`, label, hint } as const;
   if (type === 'boolean' || type === 'choice') {
     const options = (type === 'choice' ? choices : ['true', 'false']).map((choice) => ({
       value: choice,
-      label: choice,
+      label: formatSetting(key, choice),
     }));
-    const unset = { value: '', label: defaultValue === null ? 'Not set' : `Default (${defaultValue})` };
+    const unset = { value: '', label: defaultValue === null ? 'Not set' : `Default (${formatSetting(key, defaultValue)})` };
     return <FormSelect {...field} options={[unset, ...options]} />;
   }
   if (type === 'map' || key === 'access.oidc.ca_certificate')
     return <FormTextArea {...field} rows={3} spellCheck={false} placeholder={EXAMPLES[key]} />;
   if (!isSecret)
     return (
-      <FormText {...field} mono autoComplete="off" spellCheck={false} placeholder={defaultValue ?? EXAMPLES[key]} />
+      <FormText {...field} mono autoComplete="off" spellCheck={false} placeholder={toFieldText(key, defaultValue) || EXAMPLES[key]} />
     );
   return (
     <>

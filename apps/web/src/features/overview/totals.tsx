@@ -1,22 +1,23 @@
 'use client';
 
 import type { VmSummary } from '@quorate/core/api/vm-summary';
+import { RECENT_BACKUP_DAYS } from '@quorate/core/safety/backup-gap';
 import { toHostUsage } from '@quorate/core/safety/describe-safety';
 import type { VmState } from '@quorate/core/vms/vm';
 import { useQuery } from '@tanstack/react-query';
-import { Cpu, HardDrive, type LucideIcon, MemoryStick, Monitor, Server } from 'lucide-react';
+import { Archive, Cpu, HardDrive, type LucideIcon, MemoryStick, Monitor } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
-import { useHostLoad } from '../../lib/compute-queries';
+import { useHostLoad, useSafety } from '../../lib/compute-queries';
 import { formatBytes, formatCount } from '../../lib/format';
 import { useLive } from '../../lib/live/live-context';
 import { useProjectOptions } from '../../lib/project-context';
 import { LIVE } from '../../lib/query-options';
 import { ProgressBar } from '../../ui/progress-bar';
 import { StatusLabel } from '../../ui/status-label';
-import { VM_STATE_DISPLAY } from './describe-vm';
+import { VM_STATE_DISPLAY } from '../vms/describe-vm';
 
 /** All states, starting with `running`. */
 const STATES = Object.keys(VM_STATE_DISPLAY) as VmState[];
@@ -24,11 +25,11 @@ const STATES = Object.keys(VM_STATE_DISPLAY) as VmState[];
 const WARNING_PERCENT = 90;
 
 /**
- * The overview's summary of VMs by state, of nodes, and of the use of CPU, memory and storage. Each tile links to the
+ * The overview's summary of VMs by state, of their backups, and of the use of CPU, memory and storage. Each tile links to the
  * page with the details. The usage is that of whole hosts, and the VMs and their allocations are those of the current
  * project. A cluster without nodes and VMs has no summary.
  */
-export const ComputeSummary = () => {
+export const Totals = () => {
   const trpc = useTRPC();
   const enabled = useLive().status?.quorum.hasQuorum === true;
   const options = { ...useProjectOptions(), enabled, ...LIVE };
@@ -40,6 +41,7 @@ export const ComputeSummary = () => {
   const nodesQuery = useQuery(trpc.nodes.list.queryOptions({}, LIVE));
   const summary = getData(summaryQuery);
   const load = useHostLoad();
+  const vms = useSafety().report?.vms;
   const nodes = getData(nodesQuery)?.items;
   if (!enabled || (nodes?.length === 0 && !summary?.total)) return null;
   const reports = (nodes ?? []).flatMap(({ metadata, status }) => {
@@ -50,17 +52,17 @@ export const ComputeSummary = () => {
   const memoryPercent = averageBySize(reports.map(({ memoryPercent, status }) => [memoryPercent, status.memoryBytes]));
   const storage = summary?.storageBytes;
   const storagePercent = storage?.total && storage.used !== null ? (100 * storage.used) / storage.total : null;
-  const ready = nodes?.filter(({ status }) => status.state === 'ready').length;
-  const notReady = nodes?.filter(({ status }) => status.state === 'not-ready').length ?? 0;
   return (
-    <section aria-label="VMs and nodes">
+    <section aria-label="Totals">
       <ul className="grid grid-cols-2 gap-px overflow-hidden rounded-xl border border-line bg-line shadow-panel md:grid-cols-4 xl:grid-cols-6">
         <VmsTile summary={summary} />
-        <Tile icon={Server} name="Nodes" href="/hosts" value={nodes && `${ready} ready`}>
-          <span className="flex flex-wrap gap-x-2">
-            {nodes && `${nodes.length} total`}{' '}
-            {notReady > 0 && <span className="font-medium text-critical">{notReady} not ready</span>}
-          </span>
+        <Tile
+          icon={Archive}
+          name="Backups"
+          href={vms?.withoutBackup ? '/backups?tab=policies&without=verified-backup' : '/backups'}
+          value={vms && `${formatCount(vms.total - vms.withoutBackup)} of ${formatCount(vms.total)} VMs`}
+        >
+          <span title="VMs that need no backup count as verified.">verified in the last {RECENT_BACKUP_DAYS} days</span>
         </Tile>
         <UsageTile
           icon={Cpu}
@@ -99,7 +101,7 @@ const averageBySize = (hosts: readonly (readonly [percent: number | null, size: 
 };
 
 const VmsTile = ({ summary }: { readonly summary: VmSummary | undefined }) => (
-  <li className="col-span-2 flex min-w-0 flex-col gap-0.5 bg-surface px-4 py-3 md:max-xl:col-span-4">
+  <li className="col-span-2 flex min-w-0 flex-col gap-0.5 bg-surface px-4 py-2 md:max-xl:col-span-4">
     <PageLink href="/vms" className="flex flex-col gap-0.5 self-start rounded-sm hover:underline">
       <TileHeading icon={Monitor} name="VMs" value={summary && `${formatCount(summary.total)} total`} />
     </PageLink>
@@ -118,7 +120,7 @@ const VmsTile = ({ summary }: { readonly summary: VmSummary | undefined }) => (
         );
       })}
       {summary !== undefined && summary.stale > 0 && (
-        <StatusLabel tone="warning">{formatCount(summary.stale)} on unresponsive nodes</StatusLabel>
+        <StatusLabel tone="warning">{formatCount(summary.stale)} on unresponsive hosts</StatusLabel>
       )}
     </span>
   </li>
@@ -147,7 +149,7 @@ const Tile = ({ href, children, ...heading }: TileProps) => (
   <li className="min-w-0 bg-surface">
     <PageLink
       href={href}
-      className="flex size-full flex-col gap-0.5 px-4 py-3 hover:bg-raised focus-visible:-outline-offset-2"
+      className="flex size-full flex-col gap-0.5 px-4 py-2 hover:bg-raised focus-visible:-outline-offset-2"
     >
       <TileHeading {...heading} />
       <div className="flex flex-col gap-1 text-xs text-soft">{children}</div>
