@@ -4,6 +4,7 @@ import { toClientError } from '@quorate/client/client-error';
 import type { AppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { capitalizeSentence } from './format';
+import { replaceCommands } from './replace-commands';
 
 /**
  * A failed API call, prepared for display: what happened, what to do, and the request ID to quote in a support request.
@@ -32,8 +33,8 @@ const fromAppError = (error: AppError): ApiFailure => {
   const { requestId = '' } = error.data;
   return {
     code: error.code,
-    message: toSentence(error.message),
-    hint: getDashboardHint(error.code) ?? error.hint,
+    message: toSentence(replaceCommands(error.message)),
+    hint: getDashboardHint(error.code) ?? replaceCommands(error.hint),
     requestId: String(requestId),
   };
 };

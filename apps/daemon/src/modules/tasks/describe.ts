@@ -6,6 +6,7 @@ import type { Job } from '@quorate/core/api/jobs';
 import type { RestoreStatus } from '@quorate/core/api/restore';
 import { TASK_DEFAULTS, type Task, type TaskFailure, type TaskState } from '@quorate/core/api/tasks';
 import type { VmSummary } from '@quorate/core/api/vm-summary';
+import type { EventType, QuorateEvent } from '@quorate/core/events/event';
 import type { JobCaller } from '@quorate/core/jobs/job-access';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { describeEndedJob, describeFailedJob, describeRunningJob } from '@quorate/core/tasks/job-titles';
@@ -65,6 +66,28 @@ export const describeVmChange = ({ id, name, kind, isFailed, percent, detail }: 
     subject: { type: 'vm', name },
     state,
     ...(isFailed ? { failure: toFailure(detail ?? 'the change has failed') } : { detail, percent }),
+  };
+};
+
+/** The kinds of task that leave no job, by the event that records their success. */
+export const VM_CHANGE_EVENTS: Partial<Record<EventType, string>> = {
+  'vm.started': 'vm.start',
+  'vm.stopped': 'vm.stop',
+  'vm.rebooted': 'vm.reboot',
+};
+
+/** Describes one of the `VM_CHANGE_EVENTS`. */
+export const describeEndedVmChange = ({ id, type, subject, at }: QuorateEvent): Task => {
+  const kind = VM_CHANGE_EVENTS[type] ?? type;
+  return {
+    ...TASK_DEFAULTS,
+    id: `${kind}:${id}`,
+    type: 'vm-change',
+    kind,
+    title: describeEndedJob(kind),
+    subject: { type: 'vm', name: subject },
+    state: 'succeeded',
+    endedAt: at,
   };
 };
 

@@ -11,10 +11,11 @@ import { JobIdSchema } from '@quorate/core/jobs/job-id-schema';
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import { isTaskKind } from '@quorate/core/tasks/task-jobs';
 import { createOwnerLookup } from '../../platform/rpc/project-access';
+import { createVisibilityTest } from '../../platform/events/router';
 import { includesOwner } from '../../platform/rpc/project-scope';
 import type { ApiServices } from '../../platform/rpc/services';
 import { createJobOwnerLookup, type JobContext, requireReadJobs } from '../jobs/queue/job-permissions';
-import { describeJob, describeRestore, describeVmChange } from './describe';
+import { describeEndedVmChange, describeJob, describeRestore, describeVmChange, VM_CHANGE_EVENTS } from './describe';
 
 type TaskContext = JobContext & { readonly projects: NonNullable<Parameters<ApiServices['vms']['summary']>[1]> };
 
@@ -64,6 +65,14 @@ const listVmChanges = async (ctx: TaskContext, signal: AbortSignal): Promise<Tas
   return { items: tasks.map(describeVmChange), isPartial: taskCount > tasks.length };
 };
 
+const listEndedVmChanges = async (ctx: TaskContext, signal: AbortSignal): Promise<Task[]> => {
+  if (!mayRead(ctx, 'vms')) return [];
+  const type = Object.keys(VM_CHANGE_EVENTS).join(',');
+  const isVisible = await createVisibilityTest(ctx, signal);
+  const { events } = await ctx.services.events.list({ type, limit: MAX_SUCCEEDED_JOBS, isVisible }, signal);
+  return events.map(describeEndedVmChange);
+};
+
 /** Lists the open tasks and the recent results. Without quorum, only a restore can be listed. */
 export const listTasks = async (
   ctx: TaskContext,
@@ -72,12 +81,13 @@ export const listTasks = async (
 ): Promise<TaskList> => {
   const local = await listLocalTasks(ctx, signal);
   if (!hasQuorum(ctx)) return { items: arrange(local), isPartial: true };
-  const [operations, jobs, changes] = await Promise.all([
+  const [operations, jobs, changes, endedChanges] = await Promise.all([
     listOperations(ctx, signal),
     listJobs(ctx, succeededJobs, signal),
     listVmChanges(ctx, signal),
+    succeededJobs ? listEndedVmChanges(ctx, signal) : [],
   ]);
-  const items = arrange([...local, ...operations, ...jobs.items, ...changes.items]);
+  const items = arrange([...local, ...operations, ...jobs.items, ...changes.items, ...endedChanges]);
   return { items, isPartial: jobs.isPartial || changes.isPartial };
 };
 

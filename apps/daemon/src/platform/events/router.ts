@@ -33,7 +33,7 @@ declare module '../rpc/services' {
 }
 
 /** Returns the test for the events that a request may see, or undefined if it may see all events. */
-const createVisibilityTest = async (
+export const createVisibilityTest = async (
   ctx: Pick<ProjectRequest, 'actor' | 'services'> & { readonly projects: ProjectFilter },
   signal: AbortSignal,
 ) => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { searchItems } from './palette-search';
+import { searchItems, splitVmAction } from './palette-search';
 
 const items = [
   { id: '1', group: 'Pages', label: 'Overview' },
@@ -30,4 +30,15 @@ describe('searchItems', () => {
       ['usual', 'rare'],
     ]);
   });
+});
+
+it.each([
+  ['wiki cons', 'wiki', ['Console']],
+  ['reboot wiki', 'wiki', ['Reboot…']],
+  ['wiki st', 'wiki', ['Start…', 'Shut down…']],
+  ['console', 'console', []],
+  ['mail server', 'mail server', []],
+])('splits "%s" into a VM and its actions', (text, search, labels) => {
+  const result = splitVmAction(text);
+  expect([result.search, result.actions.map(({ label }) => label)]).toEqual([search, labels]);
 });

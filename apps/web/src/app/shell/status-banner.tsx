@@ -9,6 +9,7 @@ import { memberLabel } from '../../components/member-label';
 import { PageLink } from '../../components/page-link';
 import { ReplicaLink } from '../../components/replica-link';
 import { StatusMessage } from '../../components/status-line';
+import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import type { ApiFailure } from '../../lib/api-failure';
 import { formatList, formatPlural } from '../../lib/format';
@@ -44,7 +45,7 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
     return (
       <StatusMessage topic="outage" tone="critical" role="alert" title={healthCheck.title}>
         <p>
-          {healthCheck.impact} {healthCheck.remedy}
+          <TextWithTimes text={`${healthCheck.impact} ${healthCheck.remedy}`} />
         </p>
       </StatusMessage>
     );

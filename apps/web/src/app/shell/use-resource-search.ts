@@ -35,6 +35,7 @@ import { navigate } from '../../lib/navigate';
 import { useProject, useRoles } from '../../lib/project-context';
 import { derivedQueryKey } from '../../lib/query-options';
 import type { PaletteCommand } from './command-palette';
+import { splitVmAction } from './palette-search';
 
 /** The delay between the last keystroke and the search requests. */
 const DEBOUNCE_MS = 200;
@@ -79,8 +80,21 @@ const searchKind = (router: ResourceRouterName, { toPath, ...page }: KindPage): 
   },
 });
 
+const VM_SEARCH = searchKind('vms', { icon: Monitor, list: '/vms?', toPath: vmPagePath });
+
+/** For a text such as "wiki console", finds the VMs by the other words, and lists the matching actions of each. */
+const findVms: ResourceType['find'] = async (api, input, options) => {
+  const { search, actions } = splitVmAction(input.search);
+  const result = await VM_SEARCH.find(api, { ...input, search }, options);
+  if (actions.length === 0) return result;
+  const resources = result.resources.flatMap(([name, address]) =>
+    actions.map(({ label, query }) => [`${name}: ${label}`, `${address}&${query}`] as const),
+  );
+  return { resources: resources.slice(0, MAX_RESULTS_PER_TYPE), nextCursor: null };
+};
+
 const RESOURCE_TYPES: readonly ResourceType[] = [
-  searchKind('vms', { icon: Monitor, list: '/vms?', toPath: vmPagePath }),
+  { ...VM_SEARCH, find: findVms },
   {
     group: 'Users',
     icon: UserRound,

@@ -85,10 +85,13 @@ const TaskTable = ({ tasks, onOpen }: { readonly tasks: readonly Task[]; readonl
       },
       { header: 'User', truncate: 'narrow', cell: ({ startedBy }) => startedBy },
       {
-        header: 'Started',
+        header: 'Time',
         align: 'right',
-        cell: ({ startedAt }) => startedAt && <TimeText at={startedAt} />,
-        sortValue: ({ startedAt }) => startedAt,
+        cell: ({ startedAt, endedAt }) => {
+          const at = endedAt ?? startedAt;
+          return at && <TimeText at={at} />;
+        },
+        sortValue: ({ startedAt, endedAt }) => endedAt ?? startedAt,
         isDescendingFirst: true,
       },
       {

@@ -16,6 +16,7 @@ import { ProgressBar } from '../../ui/progress-bar';
 import { StatusLabel } from '../../ui/status-label';
 import type { Tone } from '../../ui/tone';
 import { useNow } from '../clock';
+import { TextWithTimes } from '../text-with-times';
 import { TimeText } from '../time-text';
 import { useOperations } from './task-queries';
 
@@ -47,7 +48,7 @@ export const TaskSteps = ({ task: { steps, notes, failure } }: { readonly task: 
     )}
     {notes.map((note) => (
       <p key={note} className="text-soft">
-        {note}
+        <TextWithTimes text={note} />
       </p>
     ))}
     {failure?.log && (
@@ -132,7 +133,7 @@ export const TaskCard = ({ task }: { readonly task: Task }) => {
       {progress !== '' && (
         <p role={failure === null ? 'status' : 'alert'} className={failure === null ? '' : 'text-critical'}>
           {subject !== null && !title.includes(subject.name) && `${subject.name}: `}
-          {capitalizeSentence(progress)} <span className="text-soft">{failure?.hint}</span>
+          <TextWithTimes text={`${capitalizeSentence(progress)} ${failure?.hint ?? ''}`} />
         </p>
       )}
       <TaskSteps task={state === 'succeeded' ? { ...task, steps: [] } : task} />

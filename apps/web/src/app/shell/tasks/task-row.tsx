@@ -4,6 +4,7 @@ import { describeTaskProgress, isTaskOpen, type Task } from '@quorate/core/api/t
 import { LINK_CLASSES } from '../../../components/compute-components';
 import { PageLink } from '../../../components/page-link';
 import { TASK_TONES, TaskButtons, TaskSteps } from '../../../components/tasks/task-details';
+import { TextWithTimes } from '../../../components/text-with-times';
 import { RelativeTime } from '../../../components/time-text';
 import { capitalize, capitalizeSentence } from '../../../lib/format';
 import { Button } from '../../../ui/button';
@@ -39,7 +40,7 @@ export const TaskRow = ({ task, onNavigate, onDismiss }: TaskRowProps) => {
         )}
       </div>
       {!hasFailed && percent !== null && <ProgressBar label={label} percent={percent} />}
-      {detail !== '' && <p className="text-xs text-soft">{capitalizeSentence(detail)}</p>}
+      {detail !== '' && <p className="text-xs text-soft"><TextWithTimes text={capitalizeSentence(detail)} /></p>}
       {steps.length + notes.length > 0 && (
         <details className="text-xs">
           <summary className="w-fit rounded-sm py-1 text-soft select-none">Steps</summary>
