@@ -81,7 +81,7 @@ const browse: BrowseService = {
   lastSeen: async (input) => {
     requests.push(input);
     if (input.name === OTHER)
-      throw new AppError('SNAPSHOT_NOT_LOCAL', { message: 'this replica has no copy; n2 has one' });
+      throw new AppError('SNAPSHOT_NOT_LOCAL', { message: 'this host has no copy; n2 has one' });
     return {
       found: { name: input.name, record: recordHead(input.path) },
       searched: [{ name: input.name, outcome: 'found' }],

@@ -72,7 +72,7 @@ describe('quorate host maintenance --vms-only', () => {
     const { quorate, listOnNode } = await connect();
     expect(await quorate('host maintenance --vms-only quorate-0 --yes --live-only')).toMatchObject({
       status: 65,
-      err: expect.stringMatching(/DRAIN_INCOMPLETE.*remain on node quorate-0: web1/),
+      err: expect.stringMatching(/DRAIN_INCOMPLETE.*remain on host quorate-0: web1/),
     });
     expect(await listOnNode()).toEqual(['web1']);
     expect(await quorate('host maintenance --vms-only quorate-0', 'quorate-0')).toMatchObject({

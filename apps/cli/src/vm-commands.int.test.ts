@@ -99,7 +99,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
   it('creates a VM that boots, and does not expose its password in jobs, the audit log or logs', async () => {
     await expect.poll(() => outputOf('node list')).toMatch(/n1 +ready/);
     expect(await outputOf(`vm create web ${SMALL_VM} --user ada --password-stdin`, 'correct-horse\n')).toContain(
-      'VM web is running on node n1',
+      'VM web is running on host n1',
     );
     expect(await getStatus('web')).toMatchObject({
       state: 'running',

@@ -98,7 +98,7 @@ describe('quorate vm console', () => {
     const { url, guests } = await serve();
     expect(await startConsole(['far', '--endpoint', url]).result).toMatchObject({
       status: 69,
-      err: expect.stringContaining('node n9, which hosts VM far, is not responding'),
+      err: expect.stringContaining('host n9, which runs VM far, is not responding'),
     });
     expect(
       await runCommand(['vm', 'logs', 'web1', '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN } }),

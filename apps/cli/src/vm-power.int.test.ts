@@ -67,7 +67,7 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
     await outputOf('vm set web --memory 32M');
     const before = await getStatus('web');
     expect(before.isRestartNeeded).toBe(true);
-    expect(await outputOf('vm reboot web')).toBe('VM web was rebooted on node n1.\n');
+    expect(await outputOf('vm reboot web')).toBe('VM web was rebooted on host n1.\n');
     const after = await getStatus('web');
     expect(after).toMatchObject({ state: 'running', isRestartNeeded: false, task: null, failure: null });
     expect(after.pid).not.toBe(before.pid);
@@ -111,14 +111,14 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
 
   it('places no new VM on a cordoned node, whose own VMs keep running and can start again', async () => {
     const { pid } = await getStatus('web');
-    expect(await outputOf('host set --unschedulable n1')).toContain('Node n1 is cordoned.');
+    expect(await outputOf('host set --unschedulable n1')).toContain('Host n1 accepts no new VMs.');
     expect(await outputOf('node get')).toMatch(/n1 +cordoned/);
     expect(await outputOf('status')).toMatch(/Nodes +1 \(1 cordoned\)\nVMs +1 \(1 running\)/);
     expect(await outputOf('status')).toMatch(
       /1 VM is not protected[\s\S]*web on n1: HA is disabled[\s\S]*web: no backup/,
     );
     expect(await getStatus('web')).toMatchObject({ state: 'running', pid });
-    expect((await quorate(`vm create other ${SMALL_VM}`)).err).toContain('n1 is cordoned');
+    expect((await quorate(`vm create other ${SMALL_VM}`)).err).toContain('n1 accepts no new VMs');
     await outputOf('vm stop web');
     await outputOf('vm start web');
     await expect.poll(() => bootCount('web'), LONG_WAIT).toBe(3);

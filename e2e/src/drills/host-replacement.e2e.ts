@@ -153,7 +153,7 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
     await newNode.kill();
     await vmApi().waitForNodeState('worker', 'not-ready');
     oldNode.start();
-    await expect.poll(oldNode.readLog, POLL_OPTIONS).toContain('node worker was removed from the cluster');
+    await expect.poll(oldNode.readLog, POLL_OPTIONS).toContain('host worker was removed from the cluster');
     expect(await vmApi().getNodeState('worker')).toBe('not-ready');
     await oldNode.kill();
   });

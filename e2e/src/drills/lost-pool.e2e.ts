@@ -100,7 +100,7 @@ describe.runIf(canRun)('HA VMs whose node loses their pool', { timeout: 240_000 
     await expect.poll(() => api().vmStatus('fenced'), POLL).toMatchObject({ node: 'b', state: 'running', task: null });
     expect(await ceph.run('ceph', 'osd', 'blocklist', 'ls')).toContain(`10.99.${BLOCK}.2:`);
     expect(listSurvivors()).toEqual(['unfenced', 'without-ha']);
-    expect((await api().waitForEvent('fenced', 'vm.restarted')).detail).toContain('its node a lost storage pool ceph');
+    expect((await api().waitForEvent('fenced', 'vm.restarted')).detail).toContain('its host a lost storage pool ceph');
     expect(await readStatus()).toContain('storage pool nas did not respond');
   });
 

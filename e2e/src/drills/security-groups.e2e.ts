@@ -115,7 +115,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups
     await runCli('vm label small closed=yes');
     const getStatus = async () => JSON.stringify(await replica().query('cluster.status'));
     await expect.poll(getStatus, POLL).toContain('VM_FIREWALL_NOT_ENFORCED');
-    expect(await runCli('network security-group show closed')).toContain('VM small: Node plain cannot enforce');
+    expect(await runCli('network security-group show closed')).toContain('VM small: Host plain cannot enforce');
     await vms().task('stop', { name: 'small', force: true });
     const reason = 'plain cannot enforce security groups';
     await expect(replica().mutate('vms.start', { name: 'small' })).rejects.toThrow(reason);

@@ -153,7 +153,7 @@ describe.skipIf(!hasQemu())('site recovery', { timeout: 300_000 }, () => {
     replica().start();
     await replica().waitReady();
     const { stdout, stderr } = await tryCli(`job wait ${jobId}`);
-    expect(stdout + stderr).toMatch(/failed to restore VM on-ssd \(no node can use storage pool ssd[^)]*\)(?!,)/);
+    expect(stdout + stderr).toMatch(/failed to restore VM on-ssd \(no host can use storage pool ssd[^)]*\)(?!,)/);
     const names = ['web', 'db.shop', 'idle', 'late.blog', 'on-nas'] as const;
     // The copies can still be running, and a guest can still be waiting for its backup.
     for (const name of names) expect(await getIdentity(name), name).toEqual(identities.get(name));

@@ -115,7 +115,7 @@ describe.runIf(await hasNamespaces())('a virtual IP that is a cluster setting', 
       return writer;
     };
 
-    expect((await set(other.address.host)).stderr).toContain(`is the address of replica ${other.name}`);
+    expect((await set(other.address.host)).stderr).toContain(`is the address of host ${other.name}`);
     await runOnHost(cluster, 'operator', `ip address add 10.99.${block}.102/24 dev br0`);
     expect((await set(`10.99.${block}.102`)).stderr).toContain('a host responds');
     expectSuccess('quorate settings set', await set(first));

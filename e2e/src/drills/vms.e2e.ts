@@ -109,7 +109,7 @@ describe.skipIf(!hasQemu())('VMs', () => {
     await replicaAt(2).stop();
     await expect.poll(countReadyNodes, POLL).toBe(2);
     await expect(replicaAt(0).mutate('nodes.delete', { name: 'quorate-2' })).rejects.toThrow(
-      /quorate-2 still hosts these VMs/,
+      /quorate-2 still has these VMs/,
     );
     const removed = await replicaAt(0).mutate('nodes.delete', { name: 'quorate-2', force: true, confirm: 'quorate-2' });
     expect(removed).toMatchObject({ removedVms: vmsOnNode.map(({ name }) => name) });

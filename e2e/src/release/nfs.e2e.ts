@@ -170,7 +170,7 @@ describe('VM disks on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
   });
 
   it('of HA VMs are rejected on NFS 3, also after a remount', async () => {
-    const reason = "NFS 3 may accept a failed node's delayed writes";
+    const reason = "NFS 3 may accept a failed host's delayed writes";
     await cli('vm set on-v41 --ha');
     const commands = [
       `vm create steady ${TINY} --pool v3 --ha`,

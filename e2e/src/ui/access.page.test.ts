@@ -142,7 +142,7 @@ test.describe('the Access control page', { tag: '@extended' }, () => {
     await dialog(page).getByRole('radio', { name: 'Selected scopes' }).check();
     await dialog(page).getByRole('button', { name: 'Create', exact: true }).click();
     await expect(dialog(page).getByRole('alert')).toHaveText('Select at least one scope.');
-    await dialog(page).getByRole('checkbox', { name: 'Cluster and replicas' }).check();
+    await dialog(page).getByRole('checkbox', { name: 'Cluster and hosts' }).check();
     await dialog(page).getByRole('radio', { name: 'Never' }).check();
     await expect(dialog(page).getByLabel('Current password')).toBeVisible();
     await saveScreenshot(page, 'access-token-form-light');

@@ -119,7 +119,7 @@ test.describe('the Apply manifest page', () => {
     await preview(page, MANIFEST);
     await expect(page.getByText('Pruning would delete the whole set shop')).toBeVisible();
     plan.resources = [PRUNE, UPDATE];
-    const problems = [{ document: null, path: [], code: 'JOB_FAILED', message: 'the node is unreachable' }];
+    const problems = [{ document: null, path: [], code: 'JOB_FAILED', message: 'the host is unreachable' }];
     round = {
       state: 'failed',
       resources: [
@@ -133,7 +133,7 @@ test.describe('the Apply manifest page', () => {
     await expect(page.getByRole('alertdialog')).toContainText('Delete VM old. This permanently destroys data.');
     await vmsPage.confirm('shop', 'Apply changes');
     await expect(page.getByText('Not all changes were applied')).toBeVisible();
-    await expect(page.getByText('The node is unreachable')).toBeVisible();
+    await expect(page.getByText('The host is unreachable')).toBeVisible();
     expect(rounds).toMatchObject([{ set: 'shop', prune: true, allowDataLoss: true, confirmed: ['VM/old'] }]);
   });
 

@@ -44,7 +44,12 @@ test('sets up single sign-on, keeps its secret in an edit, and removes it', { ta
     await dialog.getByRole('button', { name: 'Save' }).click();
     await expect(dialog).toBeHidden();
   };
-  await edit({ 'Issuer URL': 'https://id.example.com', 'Client ID': 'q', 'Client secret': 'x', 'Role map': '{"a":"admin"}' });
+  await edit({
+    'Issuer URL': 'https://id.example.com',
+    'Client ID': 'q',
+    'Client secret': 'x',
+    'Role map': '{"a":"admin"}',
+  });
   await expectAccessibleAndResponsive(page, 'cluster-settings-oidc');
   await save();
   await expect(section).toContainText('(hidden)');

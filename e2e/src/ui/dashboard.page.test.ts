@@ -60,7 +60,7 @@ test.describe('the dashboard of three replicas', () => {
   test('reports slow replicas, and keeps actions enabled', async ({ page, dashboard, replica }) => {
     replica.setSlow('quorate-1', 'quorate-2');
     await page.getByText('Failing health checks').click();
-    await expect(page.getByText(/Several replicas are responding slowly: quorate-1(,| and) quorate-2/)).toBeVisible();
+    await expect(page.getByText(/Several hosts are responding slowly: quorate-1(,| and) quorate-2/)).toBeVisible();
     await expect(dashboard.replicaRow('quorate-2')).toContainText('Slow');
     await expect(dashboard.tolerance).toContainText('Survives 1 more failure');
     await expect(page.getByRole('button', { name: 'Add replica' }).first()).toBeEnabled();

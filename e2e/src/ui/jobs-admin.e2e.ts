@@ -149,7 +149,7 @@ test.describe('job administration on the Jobs page', () => {
     await expect(jobs.drawer).toContainText('Quarantined', { timeout: 60_000 });
     writeFileSync(markerFile, '');
     await jobs.drawer.getByRole('button', { name: 'Retry…' }).click();
-    await expect(jobs.confirmation).toContainText('It could cause another crash on any replica.');
+    await expect(jobs.confirmation).toContainText('It could cause another crash on any host.');
     await jobs.confirmation.getByRole('textbox').fill('retry');
     await jobs.confirmation.getByRole('button', { name: 'Retry anyway' }).click();
     await expect(jobs.drawer).toContainText('Succeeded', uiWait);

@@ -127,7 +127,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     const host = cluster.replica(0);
     const before = listQemuProcesses(cluster);
     await host.kill();
-    await expect(page.getByText(`Waiting for node ${host.name}`)).toBeVisible(guestWait);
+    await expect(page.getByText(`Waiting for host ${host.name}`)).toBeVisible(guestWait);
     await saveScreenshot(page, 'first-machine-host-away');
     host.start();
     await expectSameShell(vmsPage, 'back');

@@ -72,7 +72,7 @@ scenario('a running host is removed with both roles, but only without VMs and wi
   await createVm(cluster, 'web');
   const host = await untilRunning(cluster, 'web');
   const { name } = host;
-  await assert.rejects(api.hosts.remove.mutate({ name, force: true, confirm: name }), /still hosts these VMs: web/);
+  await assert.rejects(api.hosts.remove.mutate({ name, force: true, confirm: name }), /still has these VMs: web/);
   const { id } = await until('it starts', () => api.hostOperations.start.mutate({ kind: 'maintenance', name }));
   await untilTask(cluster, { id, state: 'paused' }, MINUTE);
   await assert.rejects(api.hosts.remove.mutate({ name }), /is not safe/);

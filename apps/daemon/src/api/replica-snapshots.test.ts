@@ -98,11 +98,11 @@ describe('snapshot download between replicas', () => {
 
   it('passes on the error of the serving replica', async () => {
     snapshot = async () => {
-      throw new AppError('NOT_FOUND', { message: 'this replica has no copy' });
+      throw new AppError('NOT_FOUND', { message: 'this host has no copy' });
     };
     await expect(read(clientAs(await pki.leaf()))).rejects.toMatchObject({
       code: 'NOT_FOUND',
-      message: 'this replica has no copy',
+      message: 'this host has no copy',
     });
   });
 

@@ -104,7 +104,7 @@ describe('a replica with an object store and a ping URL', () => {
     await replica.call('mutation', 'backups.remove', { name, replica: 'n0', force: true });
     await expect.poll(listBackupFiles, POLL_OPTIONS).not.toContain(name);
     await expect(replica.call('mutation', 'backups.verify', { name })).rejects.toThrow(
-      'Download the backup to a replica first: quorate cluster backup import --from-object-store',
+      'Download the backup to a host first: quorate cluster backup import --from-object-store',
     );
     await replica.call('mutation', 'backups.fetch', { name });
     const localBackup = async () =>

@@ -220,7 +220,7 @@ afterAll(async () => {
 describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () => {
   it('keeps the VM running with its memory, disk and new labels, and leaves nothing on the source node', async () => {
     await typeAndExpect('CWC', 'count 2');
-    await expect(runVmTask('migrate', { node: 'r0' })).rejects.toThrow('is already on node r0');
+    await expect(runVmTask('migrate', { node: 'r0' })).rejects.toThrow('is already on host r0');
     expect(await waitForJob(await migrateWhileLabeling())).toBe('succeeded');
     expect(await getStatus()).toMatchObject({
       node: 'h1',
@@ -406,7 +406,7 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
       return id;
     };
     const slow = await migrateUntil({ name: 'web', bytesPerSecond: MIB }, 'copying disks');
-    const waiting = await migrateUntil({ name }, 'waiting for other migrations on node h1');
+    const waiting = await migrateUntil({ name }, 'waiting for other migrations on host h1');
 
     process.kill((await getHaStatus()).pid ?? Number.NaN, 'SIGKILL');
     expect(await waitForJob(waiting)).toContain('stopped unexpectedly while its migration was waiting');

@@ -19,7 +19,7 @@ it('allows no rolling upgrade while the agent of a replica does not start', {
   const checkMembers = async () => (await readPlan()).hosts[0]?.blockers.join();
   const poll = () => expect.poll(checkMembers, { timeout: 50_000 });
 
-  await poll().toContain('r0 is not ready: its node agent is not ready');
+  await poll().toContain('r0 is not ready: its agent is not ready');
 
   // A suspended cluster accepts no agent, so the upgrade's check of the members must not require one.
   const suspended = { ...ORIGINAL_CLUSTER, hold: { reason: 'restored', message: 'a test', sinceMs: Date.now() } };

@@ -15,7 +15,9 @@ const toIso = (time: string): string => time.replace(' UTC', 'Z').replace(' ', '
  * puts the times at the odd indexes.
  */
 export const TextWithTimes = ({ text }: { readonly text: string }) =>
-  replaceCommands(text).split(TIME).map((part, index) => (
-    // biome-ignore lint/suspicious/noArrayIndexKey: the parts of a sentence are identified by their position
-    <Fragment key={index}>{index % 2 === 1 ? <TimeText at={toIso(part)} /> : formatRawAmounts(part)}</Fragment>
-  ));
+  replaceCommands(text)
+    .split(TIME)
+    .map((part, index) => (
+      // biome-ignore lint/suspicious/noArrayIndexKey: the parts of a sentence are identified by their position
+      <Fragment key={index}>{index % 2 === 1 ? <TimeText at={toIso(part)} /> : formatRawAmounts(part)}</Fragment>
+    ));

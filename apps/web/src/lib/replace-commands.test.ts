@@ -6,7 +6,10 @@ it.each([
   ['If it hangs, run "quorate vm stop NAME --force".', 'If it hangs, use "Power off" on the VM\'s page.'],
   ['Run "quorate task list" to see the tasks.', 'Open the Tasks page to see the tasks.'],
   ['Create one with "quorate storage create --shared".', 'Create one on the Storage page.'],
-  ['Create a kit on the Recovery page or with "quorate cluster recovery-kit create".', 'Create a kit on the Recovery page.'],
+  [
+    'Create a kit on the Recovery page or with "quorate cluster recovery-kit create".',
+    'Create a kit on the Recovery page.',
+  ],
   ['Cancel the jobs (see "quorate job list --phase queued").', 'Cancel the jobs (see the Jobs page).'],
 ])('replaces the command in: %s', (text, expected) => expect(replaceCommands(text)).toBe(expected));
 

@@ -60,7 +60,10 @@ export const TaskSchema = z.object({
 export type Task = z.infer<typeof TaskSchema>;
 
 export const ListTasksInputSchema = z.strictObject({
-  succeededJobs: z.boolean().default(false).describe('Also list the last 20 jobs and the last 20 starts and stops of VMs that have succeeded.'),
+  succeededJobs: z
+    .boolean()
+    .default(false)
+    .describe('Also list the last 20 jobs and the last 20 starts and stops of VMs that have succeeded.'),
 });
 
 export const TaskListSchema = z.object({

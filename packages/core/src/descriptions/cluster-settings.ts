@@ -11,7 +11,9 @@ export const listSettingsNotes = ({ replicas, nodeLease }: ClusterSettings): str
   );
   if (pending.length > 0) notes.push(`These hosts have not received the last change yet: ${pending.join(', ')}.`);
   if (grantedMs < configuredMs)
-    notes.push(`The HA failover delay stays at ${formatDuration(grantedMs)} until every host has stored the longer one.`);
+    notes.push(
+      `The HA failover delay stays at ${formatDuration(grantedMs)} until every host has stored the longer one.`,
+    );
   if (longestMs > configuredMs)
     notes.push(`A failover waits ${formatDuration(longestMs)} as long as a host may still use that delay.`);
   return notes;

@@ -27,6 +27,6 @@ const queueHint = ({ id, phase, record: { kind } }: JobState, code: string): str
       : `This job cannot be retried. To repeat the operation, ${repeatCommand}.`;
   if (code !== 'WORKER_LOST') return null;
   if (phase !== 'quarantined') return 'The job will run again automatically.';
-  const cause = 'Check whether the replica that ran the job is overloaded or was restarted.';
+  const cause = 'Check whether the host that ran the job is overloaded or was restarted.';
   return `${cause} Then ${canRetryKind(kind) ? `run "quorate job retry ${id}"` : repeatCommand}.`;
 };

@@ -17,7 +17,7 @@ const describeNic = ({ slot, before, after }: Nic): string[] => {
   return [
     from === to ? `NIC ${slot} stays in ${from}.` : `NIC ${slot} moves from ${from} to ${to}.`,
     ...before.forwards.map(
-      ({ protocol, hostPort, guestPort }) => `Node port ${hostPort}/${protocol} ${outcome} to port ${guestPort}.`,
+      ({ protocol, hostPort, guestPort }) => `Host port ${hostPort}/${protocol} ${outcome} to port ${guestPort}.`,
     ),
   ];
 };

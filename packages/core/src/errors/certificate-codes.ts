@@ -6,7 +6,7 @@ export const certificateErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 69,
-    remedy: 'Install certbot and the plugin for your DNS provider on every replica. No restart is required.',
+    remedy: 'Install certbot and the plugin for your DNS provider on every control plane host. No restart is required.',
   },
   ACME_PORT_UNAVAILABLE: {
     http: 409,

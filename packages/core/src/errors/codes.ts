@@ -52,7 +52,8 @@ export const errorTable = {
     http: 422,
     trpc: 'BAD_REQUEST',
     exit: 64,
-    remedy: 'Delete unused resources, or raise the quota (kv, files or vms) in the configuration of every replica.',
+    remedy:
+      'Delete unused resources, or raise the quota (kv, files or vms) in the configuration of every control plane host.',
   },
   FILE_CORRUPT: {
     http: 422,
@@ -65,8 +66,7 @@ export const errorTable = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy:
-      'Run "quorate file list" to see which replicas store the file. Start those replicas, or upload the file again.',
+    remedy: 'Run "quorate file list" to see which hosts store the file. Start those hosts, or upload the file again.',
   },
   PAYLOAD_TOO_LARGE: { http: 413, trpc: 'PAYLOAD_TOO_LARGE', exit: 64, remedy: 'Send a smaller request body.' },
   HEADERS_TOO_LARGE: {
@@ -102,35 +102,35 @@ export const errorTable = {
     trpc: 'CONFLICT',
     exit: 77,
     remedy:
-      'Create the first administrator. Open the dashboard and enter the setup secret, or run "quorated init" as root on a replica.',
+      'Create the first administrator. Open the dashboard and enter the setup secret, or run "quorated init" as root on a control plane host.',
   },
   SETUP_DONE: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
     remedy:
-      'Sign in, or ask an administrator for an account. If you lost your credentials, run one of these commands as root on a replica: "quorated user reset-password NAME" for a password, or "quorate token create NAME --role ROLE --to FILE" for an API token.',
+      'Sign in, or ask an administrator for an account. If you lost your credentials, run one of these commands as root on a control plane host: "quorated user reset-password NAME" for a password, or "quorate token create NAME --role ROLE --to FILE" for an API token.',
   },
   SETUP_SECRET_INVALID: {
     http: 401,
     trpc: 'UNAUTHORIZED',
     exit: 77,
     remedy:
-      'Copy the setup secret from the file setup-secret in the data directory of the first replica, or run "quorated init" on that replica.',
+      'Copy the setup secret from the file setup-secret in the data directory of the first host, or run "quorated init" on that host.',
   },
   SIGN_IN_REFUSED: {
     http: 401,
     trpc: 'UNAUTHORIZED',
     exit: 77,
     remedy:
-      'Check the username and password. To reset the password, ask an administrator or run "quorated user reset-password" as root on a replica.',
+      'Check the username and password. To reset the password, ask an administrator or run "quorated user reset-password" as root on a control plane host.',
   },
   SIGN_IN_LOCKED: {
     http: 429,
     trpc: 'TOO_MANY_REQUESTS',
     exit: 75,
     remedy:
-      'Wait until the lockout expires. To unlock the account earlier, ask an administrator or run "quorated user unlock" as root on a replica.',
+      'Wait until the lockout expires. To unlock the account earlier, ask an administrator or run "quorated user unlock" as root on a control plane host.',
   },
   TWO_FACTOR_REQUIRED: {
     http: 401,
@@ -173,7 +173,7 @@ export const errorTable = {
     http: 403,
     trpc: 'FORBIDDEN',
     exit: 77,
-    remedy: 'Cross-site requests are not allowed. Open the dashboard at the address of a replica of this cluster.',
+    remedy: 'Cross-site requests are not allowed. Open the dashboard at the address of a host of this cluster.',
   },
   OIDC_UNAVAILABLE: {
     http: 503,
@@ -333,7 +333,7 @@ export const errorTable = {
     http: 404,
     trpc: 'NOT_FOUND',
     exit: 66,
-    remedy: 'The lease of this worker has expired, and its jobs were reassigned. Register the worker again.',
+    remedy: 'This worker has missed its heartbeats, and its jobs were reassigned. Register the worker again.',
   },
   TOO_MANY_UPDATES: {
     http: 429,
@@ -352,19 +352,19 @@ export const errorTable = {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 69,
-    remedy: 'Check that quorated is running, or connect to another replica with --endpoint.',
+    remedy: 'Check that quorated is running, or connect to another host with --endpoint.',
   },
   STARTING: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy: 'This replica is still starting. Retry in a few seconds, or use another replica.',
+    remedy: 'This host is still starting. Retry in a few seconds, or use another host.',
   },
   STOPPING: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy: 'This replica is shutting down. Use another replica.',
+    remedy: 'This host is shutting down. Use another host.',
   },
   TIMEOUT: {
     http: 504,

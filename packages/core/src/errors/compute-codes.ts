@@ -8,17 +8,18 @@ export const computeErrors = {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 69,
-    remedy: 'Allow TCP connections between the nodes on node.transfer_ports, and check node.transfer_address.',
+    remedy: 'Allow TCP connections between the hosts on node.transfer_ports, and check node.transfer_address.',
   },
   NODE_UNREACHABLE: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 69,
-    remedy: 'Check that the node is running and can reach the replicas. Run "quorate node list" to see its status.',
+    remedy:
+      'Check that the host is running and can reach the control plane hosts. Run "quorate node list" to see its status.',
   },
   NODE_UNSCHEDULABLE: {
     ...conflict,
-    remedy: 'Choose another node, or fix the problem described in the error message.',
+    remedy: 'Choose another host, or fix the problem described in the error message.',
   },
   DATA_LOSS_NOT_ALLOWED: {
     ...conflict,
@@ -33,7 +34,7 @@ export const computeErrors = {
   DRAIN_INCOMPLETE: {
     ...conflict,
     remedy:
-      'Do not reboot the host yet. Review the remaining VMs with "quorate host maintenance --vms-only NAME --dry-run", and drain the node again.',
+      'Do not reboot the host yet. Review the remaining VMs with "quorate host maintenance --vms-only NAME --dry-run", and start the maintenance again.',
   },
   QEMU_MISSING: { ...conflict, remedy: 'Run "sudo quorated node enable" on that host. The command installs QEMU.' },
   QEMU_FAILED: {
@@ -58,7 +59,7 @@ export const computeErrors = {
   BACKUP_LOCATION_UNTRUSTED: {
     ...conflict,
     remedy:
-      'Use the object store or a trusted node, restrict the storage pool to trusted nodes, or run "quorate host set --trust NAME".',
+      'Use the object store or a trusted host, restrict the storage pool to trusted hosts, or run "quorate host set --trust NAME".',
   },
   VM_PROTECTED: {
     ...conflict,
@@ -95,18 +96,17 @@ export const computeErrors = {
     ...conflict,
     exit: 73,
     remedy:
-      'Make sure that the directory of the storage pool exists on the node, is mounted and is writable by Quorate.',
+      'Make sure that the directory of the storage pool exists on the host, is mounted and is writable by Quorate.',
   },
   POOL_UNSAFE_FOR_HA: {
     ...conflict,
     remedy:
-      'Mount the pool with the options "vers=4.2,hard" or "vers=4.1,hard" on every node, and leave nfs.recover_lost_locks off. Otherwise, use another pool or disable high availability for the VM.',
+      'Mount the pool with the options "vers=4.2,hard" or "vers=4.1,hard" on every host, and leave nfs.recover_lost_locks off. Otherwise, use another pool or disable high availability for the VM.',
   },
   RESTIC_MISSING: {
     ...conflict,
     exit: 69,
-    remedy:
-      'Install restic 0.14 or newer on the replicas and nodes, for example with "apt install restic". No restart is required.',
+    remedy: 'Install restic 0.14 or newer on all hosts, for example with "apt install restic". No restart is required.',
   },
   RESTIC_FAILED: {
     ...conflict,

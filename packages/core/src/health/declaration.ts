@@ -30,7 +30,7 @@ export type PublishedFactsOf<Checks extends Declarations> = {
 };
 
 export const BUTTONS = {
-  replicas: { label: 'View replicas', href: '/replicas' },
+  replicas: { label: 'View hosts', href: '/replicas' },
   hosts: { label: 'View hosts', href: '/hosts' },
   vms: { label: 'View VMs', href: '/vms' },
   networks: { label: 'View networks', href: '/networks' },

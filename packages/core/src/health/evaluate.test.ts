@@ -140,8 +140,8 @@ describe('a silent host', () => {
     ['was drained', { nodes: [{ ...node, isDrained: true, vms: [] }] }, []],
     ['is in maintenance', { nodes: [], members: inMaintenance }, []],
     ['has lost only its etcd', { nodes: [{ ...node, isAlive: true, vms: [] }] }, []],
-    ['has lost only its agent', { members: threeVoters }, ['critical: Node n2 is not ready.']],
-    ['has just joined', { nodes: [{ ...node, isNew: true, vms: [] }] }, ['warning: Node n2 is not ready.']],
+    ['has lost only its agent', { members: threeVoters }, ['critical: Host n2 is not ready.']],
+    ['has just joined', { nodes: [{ ...node, isNew: true, vms: [] }] }, ['warning: Host n2 is not ready.']],
   ])('that %s', (_, overrides, expected) => {
     const checks = evaluateHealthChecks(view({ members: withMember('n2', dead), nodes: [node], ...overrides }));
     const ofHost = checks.filter(({ code }) => code === 'HOST_DOWN' || code === 'NODE_NOT_READY');
@@ -207,8 +207,8 @@ describe('evaluateHealthChecks', () => {
       },
       [
         'NO_QUORUM critical: no response from n1, n2',
-        'MEMBER_UNREACHABLE warning: no contact since this replica started',
-        'MEMBER_UNREACHABLE warning: no contact since this replica started',
+        'MEMBER_UNREACHABLE warning: no contact since Quorate started on this host',
+        'MEMBER_UNREACHABLE warning: no contact since Quorate started on this host',
       ],
     ],
     [
@@ -218,7 +218,7 @@ describe('evaluateHealthChecks', () => {
         restore: { ...restoring, phase: 'switched', startedAtMs: NOW },
       },
       [
-        'RESTORE_RUNNING info: s.db (ID 00112233445566aa), requested on n1 less than a minute ago; phase on this replica: switched',
+        'RESTORE_RUNNING info: s.db (ID 00112233445566aa), requested on n1 less than a minute ago; phase on this host: switched',
       ],
     ],
     [
@@ -229,7 +229,7 @@ describe('evaluateHealthChecks', () => {
       },
       [
         'TOLERANCE_ZERO warning: 2 of 3 voters are up; down: n2',
-        'MEMBER_UNREACHABLE warning: the replica has requested to rejoin the cluster',
+        'MEMBER_UNREACHABLE warning: the host has requested to rejoin the cluster',
         'REJOIN_WAITING warning: last requested 2 min ago; waiting for approval',
       ],
     ],
@@ -246,20 +246,18 @@ describe('evaluateHealthChecks', () => {
     [
       'a running restore',
       { restore: { ...restoring, startedAtMs: NOW - 120_000 } },
-      ['RESTORE_RUNNING info: s.db (ID 00112233445566aa), requested on n1 2 min ago; phase on this replica: prepared'],
+      ['RESTORE_RUNNING info: s.db (ID 00112233445566aa), requested on n1 2 min ago; phase on this host: prepared'],
     ],
     [
       'an overdue restore',
       { restore: { ...restoring, phase: 'switched', startedAtMs: NOW - 900_000 } },
-      [
-        'RESTORE_RUNNING warning: s.db (ID 00112233445566aa), requested on n1 15 min ago; phase on this replica: switched',
-      ],
+      ['RESTORE_RUNNING warning: s.db (ID 00112233445566aa), requested on n1 15 min ago; phase on this host: switched'],
     ],
     [
       'the undo of a restore',
       { restore: { ...restoring, name: null, startedAtMs: NOW } },
       [
-        'RESTORE_RUNNING info: undo (ID 00112233445566aa), requested on n1 less than a minute ago; phase on this replica: prepared',
+        'RESTORE_RUNNING info: undo (ID 00112233445566aa), requested on n1 less than a minute ago; phase on this host: prepared',
       ],
     ],
     [
@@ -288,7 +286,7 @@ describe('evaluateHealthChecks', () => {
       'backups on one disk of three',
       { backups: { ...NO_BACKUPS, targetAgeMs: 3_600_000, newestVerifiedAtMs: NOW, soleBackupHolder: 'n1' } },
       [
-        'BACKUP_ON_ONE_DISK info: no recent verified copy exists on another replica, on another disk or in an object store',
+        'BACKUP_ON_ONE_DISK info: no recent verified copy exists on another host, on another disk or in an object store',
       ],
     ],
     [
@@ -307,7 +305,7 @@ describe('evaluateHealthChecks', () => {
     [
       'backups on removed replicas',
       { backups: { ...NO_BACKUPS, gone: ['old1', 'old2'] } },
-      ['BACKUP_STALE warning: the latest verified backups are stored only on removed replicas: old1, old2'],
+      ['BACKUP_STALE warning: the latest verified backups are stored only on removed hosts: old1, old2'],
     ],
     [
       'a stricter policy that a restore brought back',

@@ -179,7 +179,7 @@ export type AcmeHealth = {
 /** Returns the name of the replica that evaluates the checks. */
 export const selfName = ({ members }: HealthView): string => {
   const self = members.find(({ isSelf }) => isSelf);
-  return self ? memberLabel(self) : 'this replica';
+  return self ? memberLabel(self) : 'this host';
 };
 
 export type SilentHostFacts = {

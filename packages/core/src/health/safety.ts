@@ -79,7 +79,7 @@ export const evaluateShutdownSafety = (view: SafetyView, target: Member | null):
     if (target !== null && target.role !== 'voter') return [];
     if (target === null || view.committedIndex === null)
       return [
-        'The cluster state cannot be confirmed, because there is no leader or this replica cannot reach the leader.',
+        'The cluster state cannot be confirmed, because there is no leader or this host cannot reach the leader.',
       ];
     const operations = findRestartingOperations(view.conditions).map(({ title }) => title);
     if (after.hasQuorum) return operations;
@@ -89,7 +89,7 @@ export const evaluateShutdownSafety = (view: SafetyView, target: Member | null):
     return [
       `Without ${target.name}, ${after.reachable} of ${after.voters} voters would be available, but quorum requires ${after.needed}.`,
       ...unavailable,
-      ...(view.cut?.length ? ['A link between two replicas is faulty.'] : []),
+      ...(view.cut?.length ? ['A link between two hosts is faulty.'] : []),
       ...operations,
     ];
   };
@@ -112,7 +112,7 @@ export const formatHostedVms = (vms: readonly HostedVm[]): string => {
 /** Says what a reboot does to the VMs of a host, and what to run first. Returns no sentence for a host without VMs. */
 export const describeHostedVms = (host: string, vms: readonly HostedVm[]): string[] => {
   if (vms.length === 0) return [];
-  const haNote = vms.some(({ ha }) => ha) ? ' An HA VM also crashes, and then boots on another node.' : '';
+  const haNote = vms.some(({ ha }) => ha) ? ' An HA VM also crashes, and then boots on another host.' : '';
   return [
     `A reboot of ${host} would stop ${formatHostedVms(vms)}.${haNote} Run "quorate host maintenance --vms-only ${host}" first.`,
   ];

@@ -130,22 +130,22 @@ export const listShutdownSteps = ({ groups, hosts }: ShutdownPlan): string[] => 
 const OUTCOME_TEXTS = {
   'powered-on': 'The cluster was powered on again.',
   canceled: 'The shutdown was canceled.',
-  interrupted: 'The replicas stopped before the shutdown was complete.',
-  failed: 'The shutdown failed, because a guest or a replica could not be powered off.',
+  interrupted: 'The control plane hosts stopped before the shutdown was complete.',
+  failed: 'The shutdown failed, because a guest or a control plane host could not be powered off.',
 } satisfies Record<NonNullable<ClusterShutdown['outcome']>, string>;
 
 /** Describes the progress of a shutdown in whole sentences, for the CLI, the dashboard and events. */
 export const describeShutdown = (shutdown: ClusterShutdown): string => {
   const { phase, currentGroup, remainingVms, awaitedNodes, outcome } = shutdown;
-  if (phase === 'stopping-nodes') return 'Powering off the nodes.';
-  if (phase === 'stopping-replicas') return 'Powering off the replicas. The cluster stops responding now.';
+  if (phase === 'stopping-nodes') return 'Powering off the hosts.';
+  if (phase === 'stopping-replicas') return 'Powering off the control plane hosts. The cluster stops responding now.';
   if (phase === 'finished' && outcome === null) return 'The shutdown was interrupted.';
   if (outcome === null)
     return currentGroup === null
       ? 'Shutting down the guests.'
       : `Shutting down the guests with start order ${currentGroup.startOrder}. VMs still running: ${remainingVms}.`;
   if (phase === 'finished') return OUTCOME_TEXTS[outcome];
-  const waiting = awaitedNodes.length === 0 ? '' : ` Waiting for these nodes: ${awaitedNodes.join(', ')}.`;
+  const waiting = awaitedNodes.length === 0 ? '' : ` Waiting for these hosts: ${awaitedNodes.join(', ')}.`;
   return `${OUTCOME_TEXTS[outcome]} The VMs are starting in their order.${waiting}`;
 };
 

@@ -142,7 +142,7 @@ const describeDeadHost: Describe = (check, evidence) => {
 
 const describeMember: Describe = (check, evidence) => {
   const isRemote = check.code === 'HOST_DOWN' || (!evidence.isLeader && check.subject !== evidence.self);
-  const title = isRemote ? `${evidence.self} cannot reach the replica ${check.subject}.` : check.title;
+  const title = isRemote ? `${evidence.self} cannot reach the host ${check.subject}.` : check.title;
   return describeHost(check, evidence).map((host) => ({ ...host, title }));
 };
 

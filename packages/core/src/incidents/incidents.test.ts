@@ -177,7 +177,7 @@ describe('the cause of an incident', () => {
     [
       'a replica that only a follower misses',
       { unreachable: ['n2'], self: 'n1' },
-      ['warning n1 cannot reach the replica n2.'],
+      ['warning n1 cannot reach the host n2.'],
     ],
   ])('is found for %s', (_title, situation, expected) => {
     const incidents = createCluster().run(70, situation);

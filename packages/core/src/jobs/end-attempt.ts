@@ -173,7 +173,7 @@ const toAttemptError = (end: AttemptEnd): JobFailure | null => {
   if (end.kind === 'worker-lost')
     return {
       code: 'WORKER_LOST',
-      message: `the worker's lease expired while ${end.wasClusterAway ? 'the cluster was unavailable' : 'it was running this job'}`,
+      message: `the worker stopped responding while ${end.wasClusterAway ? 'the cluster was unavailable' : 'it was running this job'}`,
     };
   if (end.kind !== 'failed' && end.kind !== 'cancelled') return null;
   return toStoredFailure(end.error);

@@ -24,8 +24,8 @@ export const toEnforcedCondition = (lags: readonly Lag[]): Omit<Condition, 'sinc
     const [first, ...others] = new Set(same.map(({ node }) => node));
     if (first === null) return same[0]?.message;
     const named = others.slice(0, MAX_NAMED_NODES - 1);
-    const rest = others.length > named.length ? ` and ${pluralize(others.length - named.length, 'more node')}` : '';
-    return `Node ${first} ${same[0]?.message}.${named.length > 0 ? ` The same applies to ${named.join(', ')}${rest}.` : ''}`;
+    const rest = others.length > named.length ? ` and ${pluralize(others.length - named.length, 'more host')}` : '';
+    return `Host ${first} ${same[0]?.message}.${named.length > 0 ? ` The same applies to ${named.join(', ')}${rest}.` : ''}`;
   });
   return { type: ENFORCED, status: 'false', reason: sorted[0].reason, message: sentences.join(' ') };
 };

@@ -216,7 +216,7 @@ const explainFromVm = (query: Query, sources: readonly [Port, ...Port[]]): Expla
   const usesNat = source.nic.network.type === 'overlay';
   query.warnings.add('The connection depends on routers outside Quorate.');
   if (usesNat)
-    query.warnings.add(`${to} sees the address of a node as the source. Specify that address to check CIDR rules.`);
+    query.warnings.add(`${to} sees the address of a host as the source. Specify that address to check CIDR rules.`);
   const peer = usesNat ? UNKNOWN_ADDRESS : getAddress(query, source, from);
   return [...explainEgress(query, source, address), checkGroups(query, 'inbound', { ...bridged, peer })];
 };
@@ -230,7 +230,7 @@ const explainPublishedPort = (query: Query, balancer: Balancer): ExplainStep[] =
   const { allowedSources } = published;
   if (allowedSources.length > 0 && !allowedSources.some((cidr) => cidrContains(cidr, query.from)))
     return noRoute(`Load balancer ${name} accepts outside clients only from ${allowedSources.join(', ')}.`);
-  const route = toStep('route', true, `Load balancer ${name} is published on port ${published.port} of every node.`);
+  const route = toStep('route', true, `Load balancer ${name} is published on port ${published.port} of every host.`);
   return [route, ...checkBackends(query, balancer)];
 };
 
@@ -255,10 +255,10 @@ const explainFromOutside = (query: Query): ExplainStep[] => {
     const inbound = checkGroups(query, 'inbound', { ...target, peer: isBridged || isPreserved ? from : PROXY_ADDRESS });
     if (isBridged || from === PROXY_SOURCE) return [inbound];
     if (forward !== undefined)
-      return [toStep('route', true, `Port ${forward.hostPort} of the VM's node is forwarded to this port.`), inbound];
+      return [toStep('route', true, `Port ${forward.hostPort} of the VM's host is forwarded to this port.`), inbound];
   }
   if (from === PROXY_SOURCE)
-    return noRoute(`${to} is not in an overlay network. Specify the address of its node as the source.`);
+    return noRoute(`${to} is not in an overlay network. Specify the address of its host as the source.`);
   return noRoute(`${to} is reachable from outside its network only through a port forward or a load balancer.`);
 };
 

@@ -177,7 +177,7 @@ export const describeReporters = (blocked: GuestFilter['blocked'], address: stri
   const nodes = [...new Set(matching.flatMap(({ reportedBy = [] }) => reportedBy))];
   return nodes.length === 0
     ? ''
-    : ` The address is reported by node${nodes.length > 1 ? 's' : ''} ${nodes.join(', ')}.`;
+    : ` The address is reported by host${nodes.length > 1 ? 's' : ''} ${nodes.join(', ')}.`;
 };
 
 /** `network` is the guest's network, and `project` is the project of that network. */

@@ -139,7 +139,7 @@ export type AddressIndex = ReturnType<typeof createAddressIndex>;
 export const planNics = (input: PlanNicsInput): VmNic[] => {
   const { name, project, requests, currentNics, node, neighbors, addresses, newMac } = input;
   const conflict = findForwardConflict({ project, node, nics: requests }, neighbors);
-  if (conflict !== null) throw new AppError('IN_USE', { message: conflict, hint: 'Choose a different node port.' });
+  if (conflict !== null) throw new AppError('IN_USE', { message: conflict, hint: 'Choose a different host port.' });
   requireDistinctSubnets(requests.map(({ network }) => network));
   const matched = matchCurrentNics(input);
   const macs = new Set([...currentNics, ...matched].map(({ mac }) => mac));
@@ -297,7 +297,7 @@ export const findForwardConflict = (
   for (const other of neighbors) {
     const conflictingPort = listPorts(other.nics).find((port) => ports.includes(port));
     if (conflictingPort !== undefined)
-      return `port ${conflictingPort} on node ${node} is already forwarded to ${describeForProject('VM', other, project)}`;
+      return `port ${conflictingPort} on host ${node} is already forwarded to ${describeForProject('VM', other, project)}`;
   }
   return null;
 };

@@ -61,7 +61,7 @@ export const findMountProblem = ({ unsafeOptions }: PoolFileSystem): string | nu
   if (option === undefined) return null;
   return option.startsWith('soft')
     ? `the NFS mount option "${option}" can corrupt disks when a request times out`
-    : `the NFS mount option "${option}" hides the locks of disks from other nodes`;
+    : `the NFS mount option "${option}" hides the locks of disks from other hosts`;
 };
 
 /** Like `findMountProblem`, but also rejects NFS mounts on which a fenced node's queued writes can reach a disk. */
@@ -69,8 +69,8 @@ export const findHaProblem = (fileSystem: PoolFileSystem): string | null => {
   const { nfsVersion, recoversLostLocks } = fileSystem;
   if (nfsVersion === null) return null;
   if (!FENCING_NFS_VERSIONS.includes(nfsVersion))
-    return `NFS ${nfsVersion} may accept a failed node's delayed writes after a failover`;
-  if (recoversLostLocks) return 'the kernel parameter nfs.recover_lost_locks lets a failed node write after a failover';
+    return `NFS ${nfsVersion} may accept a failed host's delayed writes after a failover`;
+  if (recoversLostLocks) return 'the kernel parameter nfs.recover_lost_locks lets a failed host write after a failover';
   return findMountProblem(fileSystem);
 };
 

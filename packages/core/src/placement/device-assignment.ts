@@ -112,7 +112,7 @@ export const requireUsableDevices = (
 
 /** What a VM with devices cannot do. The API, the CLI and the dashboard show this text when a device is added. */
 export const PASSTHROUGH_LIMITS =
-  'A VM with a device stays on its node. It cannot migrate, use high availability or save its memory in a snapshot, and it must be stopped for a drain or a reboot of the host. Snapshots, clones and backups do not contain the device or its data.';
+  'A VM with a device stays on its host. It cannot migrate, use high availability or save its memory in a snapshot, and it must be stopped for the maintenance or a reboot of the host. Snapshots, clones and backups do not contain the device or its data.';
 
 /** Returns the warning for a clone or a restored VM whose original had devices. */
 export const getOmittedDeviceWarnings = (devices: readonly { readonly name: string }[] | undefined, vm: string) => {

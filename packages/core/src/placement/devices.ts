@@ -114,7 +114,7 @@ const PASSTHROUGH: DeviceRules = {
   describeConfig: ({ devices = [] }) => devices.map(({ id, address, serial, boot }) => [id, address, serial, boot]),
   findMigrationBlocker: ({ spec: { devices } }) =>
     devices?.length ? `the state of ${nameDevices(devices)} cannot be saved` : null,
-  findPinReason: ({ devices }) => (devices?.length ? `it has ${nameDevices(devices)} of that node` : null),
+  findPinReason: ({ devices }) => (devices?.length ? `it has ${nameDevices(devices)} of that host` : null),
 };
 
 /** The rules of all types, in the order in which a migration copies their volumes. */

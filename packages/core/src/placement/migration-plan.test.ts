@@ -26,8 +26,8 @@ describe('findLiveMigrationBlocker', () => {
     [{}, { version: '10.0.0' }, null],
     [{}, { version: '9.2.0' }, null],
     [{}, { version: '9.1.5' }, 'live migration from QEMU 9.2.1 to QEMU 9.1.5 is not supported'],
-    [{}, { cpuName: 'other' }, 'the two nodes have different CPU models'],
-    [{}, { accel: 'tcg' }, 'only one of the two nodes has KVM'],
+    [{}, { cpuName: 'other' }, 'the two hosts have different CPU models'],
+    [{}, { accel: 'tcg' }, 'only one of the two hosts has KVM'],
     [{ accel: 'tcg' }, { accel: 'tcg', cpuName: 'other' }, null],
     [
       { accel: 'tcg' },

@@ -98,7 +98,7 @@ type LiveMigrationInput = MigrationPlan & {
 /** Returns why the VM cannot be migrated while it runs, as a message for users, or null if it can. */
 export const findLiveMigrationBlocker = (input: LiveMigrationInput): string | null => {
   const { spec, copies, isSameNode } = input;
-  if (isSameNode) return 'live migration between storage pools on the same node is not supported';
+  if (isSameNode) return 'live migration between storage pools on the same host is not supported';
   if (spec.snapshots.length > 0 && copies.length > 0) return 'live migration cannot copy disks that have snapshots';
   return findMemoryMigrationBlocker(input);
 };
@@ -116,10 +116,10 @@ export const findMemoryMigrationBlocker = ({
   const blocker = findDeviceReason((rules) => rules.findMigrationBlocker?.({ spec, networkBackend, target: to }));
   if (blocker !== null) return blocker;
   const usesKvm = !emulate && from.accel === 'kvm';
-  if (!emulate && from.accel !== to.accel) return 'only one of the two nodes has KVM';
-  if (usesKvm && cpuModel === 'host' && from.cpuName !== to.cpuName) return 'the two nodes have different CPU models';
+  if (!emulate && from.accel !== to.accel) return 'only one of the two hosts has KVM';
+  if (usesKvm && cpuModel === 'host' && from.cpuName !== to.cpuName) return 'the two hosts have different CPU models';
   if (usesKvm && from.cpuName.includes('AMD') !== to.cpuName.includes('AMD'))
-    return 'the two nodes have CPUs from different vendors';
+    return 'the two hosts have CPUs from different vendors';
   // The features of an emulated CPU differ between QEMU versions, so TCG requires the same minor version.
   const order = compareNatural(...([from, to].map(({ version }) => version.replace(/\.\d+$/, '')) as [string, string]));
   return order > 0 || (order < 0 && !usesKvm)

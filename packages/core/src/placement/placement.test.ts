@@ -55,7 +55,7 @@ describe('the scheduler', () => {
       poolNodes: new Map([['nas', new Set(['n1', 'n2'])]]),
     };
     expect(placeVm(vm, cluster)).toBe('n2');
-    expect(() => placeVm(vm, cluster, { node: 'n1' })).toThrow('is not responding on node n1');
+    expect(() => placeVm(vm, cluster, { node: 'n1' })).toThrow('is not responding on host n1');
   });
 
   it('applies anti-affinity only within a project', () => {
@@ -88,7 +88,7 @@ describe('the scheduler', () => {
     expect(check(32, 15, limited)).not.toThrow();
     expect(check(8, 127, limited)).not.toThrow();
     expect(check(9, 16, limited)).toThrow(errorWith('NODE_UNSCHEDULABLE', 'provides more than 8'));
-    expect(check(1, 128, limited)).toThrow(errorWith('NODE_UNSCHEDULABLE', 'the largest node provides 130048 MiB'));
+    expect(check(1, 128, limited)).toThrow(errorWith('NODE_UNSCHEDULABLE', 'the largest host provides 130048 MiB'));
     expect(check(200, 1, buildCluster(nodes))).not.toThrow();
     expect(check(200, 1_000, buildCluster([]))).not.toThrow();
   });
@@ -106,7 +106,7 @@ describe('the scheduler', () => {
     const nodes = [buildNode('n1', { state: 'cordoned' }), n2];
     const cluster = buildCluster(nodes, { n1: [buildVm('db', 0)], n2: [buildVm('large', 4)] });
     expect(placeVm(web, cluster)).toBe('n2');
-    expect(() => placeVm(buildVm('large'), cluster, { node: 'n1' })).toThrow('n1 is cordoned');
+    expect(() => placeVm(buildVm('large'), cluster, { node: 'n1' })).toThrow('n1 accepts no new VMs');
     expect(placeVm(buildVm('db'), cluster, { node: 'n1' })).toBe('n1');
   });
 
@@ -127,9 +127,9 @@ describe('the scheduler', () => {
     expect(() => placeVm(buildVm('web', 1, { pools: ['fast'] }), cluster)).toThrow(
       errorWith('NODE_UNSCHEDULABLE', 'n1 is not ready; n2 does not have storage pool fast'),
     );
-    expect(() => placeVm(web, cluster, { node: 'n9' })).toThrow(errorWith('NOT_FOUND', 'node n9 does not exist'));
+    expect(() => placeVm(web, cluster, { node: 'n9' })).toThrow(errorWith('NOT_FOUND', 'host n9 does not exist'));
     expect(() => placeVm(web, buildCluster([n1]), { excludedNodes: ['n1'] })).toThrow(
-      errorWith('NODE_UNSCHEDULABLE', 'no other node'),
+      errorWith('NODE_UNSCHEDULABLE', 'no other host'),
     );
   });
 
@@ -149,7 +149,7 @@ describe('placement rules', () => {
     const required = { rules: { requiredNodeSelectors: ['disk=ssd'] } };
     const preferred = { rules: { preferredNodeSelectors: ['disk=ssd'] } };
     expect(placeVm(buildVm('web', 1, required), cluster)).toBe('n2');
-    expect(() => placeVm(buildVm('web', 2, required), cluster)).toThrow('n1 does not match the node selector');
+    expect(() => placeVm(buildVm('web', 2, required), cluster)).toThrow('n1 does not match the host selector');
     expect(placeVm(buildVm('web', 1, preferred), cluster)).toBe('n2');
     expect(placeVm(buildVm('web', 2, preferred), cluster)).toBe('n1');
   });

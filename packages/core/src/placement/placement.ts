@@ -91,7 +91,7 @@ const HOST_RESERVED_BYTES = 512 * MIB;
 const MIN_FREE_BYTES = 32 * MIB;
 const MAX_NODES_IN_ERROR = 8;
 const NO_NODES_HINT =
-  'Run "sudo quorated node enable" on a replica, or add a host with "quorate host add --vms-only". A node that has just started needs a few seconds to register.';
+  'Run "sudo quorated node enable" on a control plane host, or add a host with "quorate host add --vms-only". A host that has just started needs a few seconds to register.';
 
 const findFirewallProblem = (vm: PlacementVm, node: PlacementNode, { securityGroups = [] }: PlacementCluster) =>
   !hasCapability(node, 'firewall') && requiresFirewall(securityGroups, vm)
@@ -116,7 +116,7 @@ const checkPools = (vm: PlacementVm, { name, lostPools }: PlacementNode, cluster
     if (!cluster.poolNodes.get(pool)?.has(name))
       return [{ code: 'NODE_UNSCHEDULABLE', message: `${name} does not have storage pool ${pool}` }];
     if (!lostPools?.includes(pool) || cluster.load.on(name).vms.has(vm.name)) return [];
-    return [{ code: 'POOL_UNUSABLE', message: `storage pool ${pool} is not responding on node ${name}` }];
+    return [{ code: 'POOL_UNUSABLE', message: `storage pool ${pool} is not responding on host ${name}` }];
   });
 
 /** Evaluates one node for a VM, and reports every reason against the node. */
@@ -131,9 +131,9 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
   };
 
   if (node.state === 'not-ready') reject(`${name} is not ready`, 'NODE_UNREACHABLE');
-  if (node.state === 'maintenance') reject(`${name} is drained for maintenance`);
+  if (node.state === 'maintenance') reject(`${name} is in maintenance`);
   // A cordoned node still starts the VMs that it already has.
-  if (node.state === 'cordoned' && existing === undefined) reject(`${name} is cordoned`);
+  if (node.state === 'cordoned' && existing === undefined) reject(`${name} accepts no new VMs`);
   if (node.qemuVersion === null) reject(`${name} does not have QEMU installed`, 'QEMU_MISSING');
   else reject(findMissingCapabilities(node, vm.capabilities ?? []));
   // A stopped VM can stay on a node that cannot filter its traffic.
@@ -192,14 +192,14 @@ export const requireSizeFits = (vm: Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes'
   if (withEnoughMemory.length === 0) {
     const maxBytes = Math.max(...nodes.map((node) => getAllocatableBytes(node, cluster)));
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `VM ${vm.name} requires ${formatMib(vm.memoryBytes)} of memory, but the largest node provides ${formatMib(maxBytes)}`,
-      hint: 'Specify less memory, add a larger node, or increase vms.memory_overcommit_ratio.',
+      message: `VM ${vm.name} requires ${formatMib(vm.memoryBytes)} of memory, but the largest host provides ${formatMib(maxBytes)}`,
+      hint: 'Specify less memory, add a larger host, or increase vms.memory_overcommit_ratio.',
     });
   }
   const maxCpus = Math.max(...withEnoughMemory.map((node) => getAllocatableCpus(node, cluster)));
   throw new AppError('NODE_UNSCHEDULABLE', {
-    message: `VM ${vm.name} requires ${vm.cpus} vCPUs, but no node with enough memory provides more than ${maxCpus}`,
-    hint: 'Specify fewer vCPUs, add a larger node, or increase vms.cpu_overcommit_ratio.',
+    message: `VM ${vm.name} requires ${vm.cpus} vCPUs, but no host with enough memory provides more than ${maxCpus}`,
+    hint: 'Specify fewer vCPUs, add a larger host, or increase vms.cpu_overcommit_ratio.',
   });
 };
 
@@ -212,7 +212,7 @@ export const findRuleViolations = (
   const violations: Violation[] = [];
   for (const { text, isRequired, matches } of vm.rules.nodeSelectors)
     if (!matches(node.labels))
-      violations.push({ isRequired, message: `${node.name} does not match the node selector "${text}"` });
+      violations.push({ isRequired, message: `${node.name} does not match the host selector "${text}"` });
   // Anti-affinity holds in both directions, so the rules of the node's VMs also apply to this VM.
   for (const other of (hasAntiAffinity(vm.rules) ? load.vms : load.vmsWithAntiAffinity).values()) {
     if (other.name === vm.name || other.project !== vm.project) continue;
@@ -232,7 +232,7 @@ const findAntiAffinity = (owner: PlacementVm, other: PlacementVm): Violation | n
   if (rule !== undefined)
     return { isRequired: rule.isRequired, message: `${owner.name} has the anti-affinity rule "${rule.text}"` };
   return owner.rules.spread.some((entry) => entry === other.id || entry === other.name)
-    ? { isRequired: false, message: `${owner.name} should not share a node with ${other.name}` }
+    ? { isRequired: false, message: `${owner.name} should not share a host with ${other.name}` }
     : null;
 };
 
@@ -303,26 +303,26 @@ export const toPlacementError = (
   const reasons = rejections.slice(0, MAX_NODES_IN_ERROR).map(({ message }) => message);
   if (rejections.length > reasons.length) reasons.push(`${rejections.length - reasons.length} more were rejected`);
   return new AppError(otherCodes.length === 0 ? code : 'NODE_UNSCHEDULABLE', {
-    message: `no node can run VM ${request.vm.name}: ${[...new Set(reasons)].join('; ')}`,
+    message: `no host can run VM ${request.vm.name}: ${[...new Set(reasons)].join('; ')}`,
     ...(rejections.some(({ isRule }) => isRule) && {
-      hint: "Change the VM's placement rules or the labels that they select, or add a suitable node.",
+      hint: "Change the VM's placement rules or the labels that they select, or add a suitable host.",
     }),
   });
 };
 
 const noNodeError = ({ vm, node }: PlacementRequest, nodes: readonly PlacementNode[]): AppError => {
   const hint = nodes.length === 0 ? NO_NODES_HINT : describeNodes(nodes);
-  if (node !== undefined) return new AppError('NOT_FOUND', { message: `node ${node} does not exist`, hint });
+  if (node !== undefined) return new AppError('NOT_FOUND', { message: `host ${node} does not exist`, hint });
   return new AppError('NODE_UNSCHEDULABLE', {
-    message: `no ${nodes.length === 0 ? '' : 'other '}node is available to run VM ${vm.name}`,
+    message: `no ${nodes.length === 0 ? '' : 'other '}host is available to run VM ${vm.name}`,
     hint,
   });
 };
 
 const describeNodes = (nodes: readonly PlacementNode[]): string =>
   nodes.length > MAX_NODES_IN_ERROR
-    ? 'Run "quorate node list" to list the nodes.'
-    : `Existing nodes: ${nodes.map(({ name }) => name).join(', ')}.`;
+    ? 'Run "quorate node list" to list the hosts.'
+    : `Existing hosts: ${nodes.map(({ name }) => name).join(', ')}.`;
 
 const formatMib = (bytes: number): string => `${Math.floor(bytes / MIB)} MiB`;
 
@@ -351,10 +351,10 @@ export const findPinReason = (
     ({ pool }) => !isKnown(pool),
   );
   if (volume !== undefined)
-    return `VM ${spec.name} must stay on node ${node}, because its storage pool ${volume.pool.name} is not registered for that node`;
+    return `VM ${spec.name} must stay on host ${node}, because its storage pool ${volume.pool.name} is not registered for that host`;
   // A null path means the node's local pool. On another node, that pool holds the disks of other VMs.
   if (spec.ha && getOwnedVolumes(spec).some(({ pool }) => pool.path === null))
-    return `VM ${spec.name} must stay on node ${node}, because it has HA enabled but does not use a shared storage pool`;
+    return `VM ${spec.name} must stay on host ${node}, because it has HA enabled but does not use a shared storage pool`;
   const reason = findDeviceReason((rules) => rules.findPinReason?.(spec, { networks }));
-  return reason && `VM ${spec.name} must stay on node ${node}, because ${reason}`;
+  return reason && `VM ${spec.name} must stay on host ${node}, because ${reason}`;
 };

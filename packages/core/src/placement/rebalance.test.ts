@@ -40,7 +40,7 @@ describe('planRebalance', () => {
     });
     expect(plan(buildCluster(nodes.slice(0, 2), { n1: vms }))).toMatchObject({
       migrations: [{ name: 'db1', to: 'n2' }],
-      unresolved: [{ name: 'db2', reason: expect.stringContaining('no other node') }, { name: 'db3' }],
+      unresolved: [{ name: 'db2', reason: expect.stringContaining('no other host') }, { name: 'db3' }],
     });
   });
 });

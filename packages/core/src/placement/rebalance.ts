@@ -92,7 +92,7 @@ const fixViolations = (draft: Draft, { findBlocker }: RebalanceOptions): Rebalan
       const target = blocker === null ? draft.findTarget(vm, node.name) : null;
       if (target !== null && (required !== undefined || compareDrawbacks(target, evaluation) < 0))
         draft.migrate(vm, { from: node.name, to: target.node, reason });
-      else remaining.push({ vm, node, obstacle: blocker ?? 'no other node can take the VM' });
+      else remaining.push({ vm, node, obstacle: blocker ?? 'no other host can take the VM' });
     }
   // A later migration can resolve an anti-affinity violation by taking away the other VM.
   return remaining.flatMap(({ vm, node, obstacle }) => {

@@ -143,3 +143,113 @@ describe('assessSafety', () => {
     expect(assess([vm('stopped', { isRunning: false })]).setup).toMatchObject({ hasHaVm: true });
   });
 });
+
+describe('toSafetyVerdict', () => {
+  const safe = assess([vm('web')]);
+  const alone = [voter('a')];
+  const lost = [voter('a'), voter('b', { phase: 'unreachable' })];
+
+  it.each([
+    ['ok', 'All VMs are protected', toStatus(THREE_VOTERS, 'info'), safe],
+    ['advice', '1 VM is not protected', toStatus(), assess([vm('web', { ha: false })])],
+    ['advice', '1 VM is not protected', toStatus(), assess([vm('web', { isRunning: false, gap: 'outdated' })])],
+    ['critical', '2 problems need attention', toStatus(THREE_VOTERS, 'warning', 'critical'), safe],
+    ['advice', '1 VM is not protected', toStatus(), assess([vm('web', { outage: 'paused' })])],
+    ['warning', '1 VM is not running normally', toStatus(), assess([vm('web', { outage: 'stalled' })])],
+    ['advice', 'One host failure can stop the cluster', toStatus(alone), assess([], {}, alone)],
+    ['unknown', 'VM protection is unknown', toStatus(), null],
+    ['empty', 'No VMs yet', toStatus(), assess([])],
+    ['critical', 'The cluster has no quorum', toStatus(lost), safe],
+    [
+      'critical',
+      'This host cannot reach the other hosts',
+      { ...toStatus(lost), quorum: { ...toStatus(lost).quorum, isIsolated: true } },
+      safe,
+    ],
+  ])('returns %s: %s', (level, headline, status, report) => {
+    expect(toSafetyVerdict(status, report)).toMatchObject({ level, headline });
+  });
+
+  it.each([true, false])('names the VMs with an outage, without any health check (member: %s)', (isRestricted) => {
+    const vms = [vm('db', { node: 'b', outage: 'host-down' }), vm('web', { outage: 'out-of-space' }), vm('safe')];
+    expect(toSafetyVerdict(toStatus(), assess(vms, { isRestricted }))).toEqual({
+      level: 'warning',
+      headline: '2 VMs are not running normally',
+      details: ['Not running normally: db (its host is not responding), web (out of space).'],
+    });
+  });
+
+  it("says where to store a backup that would be lost with the VM's disks", () => {
+    const { details } = toSafetyVerdict(toStatus(), assess([vm('web', { gap: 'same-location' })]));
+    expect(details).toContainEqual(expect.stringContaining('Store backups in an object store, on another host'));
+  });
+
+  it('puts the incidents before everything else', () => {
+    const incidents = [{ severity: 'warning' }, { severity: 'critical' }] as ClusterStatus['incidents'];
+    const verdict = toSafetyVerdict(
+      { ...toStatus(THREE_VOTERS, 'warning'), incidents },
+      assess([vm('web', { ha: false })]),
+    );
+    expect(verdict).toEqual({ level: 'critical', headline: '2 open incidents', details: [] });
+  });
+
+  it('warns about a host that is down, even if it has no VMs and the quorum is safe', () => {
+    const members = [...THREE_VOTERS, voter('d'), voter('e', { phase: 'unreachable' })];
+    expect(toSafetyVerdict(toStatus(members), assess([vm('web')], {}, members))).toEqual({
+      level: 'warning',
+      headline: '1 host is down',
+      details: [],
+    });
+  });
+});
+
+describe('listFailureEffects', () => {
+  it('predicts nothing for a host that is down, and does not claim that it has affected no VM', () => {
+    const { hosts } = assess([], {}, [voter('a'), voter('b'), voter('c', { phase: 'unreachable' })]);
+    const texts = hosts.map((host) => listFailureEffects(host).map(({ text }) => text));
+    const other = ['Quorum would be lost', 'No VM is affected'];
+    expect(texts).toEqual([['Runs no VMs now'], other, other]);
+  });
+});
+
+describe('findOutage', () => {
+  const nowMs = 86_400_000;
+
+  it.each([
+    [{}, null],
+    [{ state: 'migrating' }, null],
+    [{ state: 'creating' }, null],
+    [{ isNodeAlive: false }, 'host-down'],
+    [{ state: 'paused' }, 'paused'],
+    [{ state: 'unknown' }, 'unknown'],
+    [{ state: 'stopped' }, 'stopped'],
+    [{ restartsMs: [0, nowMs], crashesMs: [0, nowMs] }, null],
+    [{ restartsMs: [nowMs - 1, nowMs], crashesMs: [nowMs] }, null],
+    [{ restartsMs: [nowMs - 1, nowMs], crashesMs: [nowMs - 1, nowMs] }, 'restart-loop'],
+    [{ isRunning: false, state: 'stopped', isNodeAlive: false }, null],
+    [{ isRunning: false, state: 'crashed' }, 'crashed'],
+    [{ isRunning: false, state: 'stopped', isGivenUp: true }, 'given-up'],
+  ] as const)('for a running VM with the differences %j returns %s', (fields, reason) => {
+    expect(findOutage({ isRunning: true, state: 'running', isNodeAlive: true, ...fields }, nowMs)).toBe(reason);
+  });
+});
+
+describe('findBackupGap', () => {
+  const daysAgo = (days?: number) => (days === undefined ? undefined : -days * 86_400_000);
+
+  it.each([
+    [undefined, undefined, 'missing'],
+    [9, 9, 'outdated'],
+    [1, undefined, 'unverified'],
+    [1, 9, 'unverified'],
+    [1, 7, null],
+  ])('with a backup of %s days and a verified one of %s days returns %s', (latest, verified, gap) => {
+    const latestMs = daysAgo(latest);
+    expect(findBackupGap({ latestMs, separateMs: latestMs, verifiedMs: daysAgo(verified) }, 0)).toBe(gap);
+  });
+
+  it.each([undefined, 9])("does not count a backup next to the VM's disks, with another backup of %s days", (days) => {
+    const times = { latestMs: daysAgo(1), separateMs: daysAgo(days), verifiedMs: daysAgo(days) };
+    expect(findBackupGap(times, 0)).toBe('same-location');
+  });
+});

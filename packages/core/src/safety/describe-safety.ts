@@ -31,7 +31,7 @@ export const BACKUP_GAPS = {
 
 /** Explains the gap `same-location`, and how to fix it. */
 export const SAME_LOCATION_ADVICE =
-  "A backup that can be lost with the VM's disks does not count. Store backups in an object store, on another node, or in a shared pool that holds none of the disks.";
+  "A backup that can be lost with the VM's disks does not count. Store backups in an object store, on another host, or in a shared pool that holds none of the disks.";
 
 /** The reasons that are not shown by their names. */
 const OUTAGE_REASONS: Partial<Record<OutageReason, string>> = {
@@ -59,7 +59,7 @@ export const toSafetyVerdict = (
 ): SafetyVerdict => {
   if (quorum.isIsolated) {
     const details = ['The other hosts may be restarting the HA VMs of this host.', ...NO_QUORUM_DETAILS];
-    return { level: 'critical', headline: 'This host cannot reach the other replicas', details };
+    return { level: 'critical', headline: 'This host cannot reach the other hosts', details };
   }
   if (!quorum.hasQuorum)
     return { level: 'critical', headline: 'The cluster has no quorum', details: NO_QUORUM_DETAILS };

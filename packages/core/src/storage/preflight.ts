@@ -164,7 +164,7 @@ const checkMemory = (
 const checkClock = ({ name, preflight, clockOffsetMs }: RespondingHost): CheckResult => {
   const offsetMs = Math.abs(clockOffsetMs);
   const remedy = "Ceph's monitors need synchronized clocks. Run a time service such as chrony on every host.";
-  const differs = `The clock of ${name} differs from this replica's by ${formatElapsed(offsetMs)}. ${remedy}`;
+  const differs = `The clock of ${name} differs from this host's by ${formatElapsed(offsetMs)}. ${remedy}`;
   if (offsetMs > CLOCK_OFFSET_MS.failed) return failed(differs);
   if (offsetMs > CLOCK_OFFSET_MS.warning) return warning(differs);
   if (preflight.isClockSynchronized) return passed(`The clock of ${name} is synchronized.`);
@@ -265,5 +265,5 @@ const checkClients = ({ network, nodes, hosts }: PreflightView): CheckResult[] =
     .map(({ name }) => name);
   return outside.length === 0
     ? []
-    : [warning(`These nodes have no address in ${network}, so they cannot run the pool's VMs: ${outside.join(', ')}.`)];
+    : [warning(`These hosts have no address in ${network}, so they cannot run the pool's VMs: ${outside.join(', ')}.`)];
 };

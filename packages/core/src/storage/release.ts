@@ -49,6 +49,6 @@ const describeEndOfLife = (version: string, nowMs: number): string | null => {
     ...(lacksFix
       ? [`Ceph ${version} lacks the upstream fix for CVE-2025-30156, a flaw in Ceph's authentication.`]
       : []),
-    "Quorate lets only the cluster's nodes reach Ceph's ports, so you must trust every node and the network between them.",
+    "Quorate lets only the cluster's hosts reach Ceph's ports, so you must trust every host and the network between them.",
   ].join(' ');
 };

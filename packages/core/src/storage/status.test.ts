@@ -54,7 +54,7 @@ it('does not report an earlier read as healthy', () => {
 it('names a host that runs Ceph without being a node', () => {
   const hosts = [...HOSTS, 'n4'];
   expect(describeCeph(toView(exampleCephState({ hosts }))).problems).toMatchObject([
-    { message: expect.stringContaining('n4 is not a node'), remedy: expect.stringContaining('Join the host') },
+    { message: expect.stringContaining('n4 is not a host'), remedy: expect.stringContaining('Join the host') },
   ]);
 });
 

@@ -221,7 +221,7 @@ const listForeignHosts = (state: CephState, { hosts }: CephView): CephState['che
     .map((name) => ({
       code: 'HOST_NOT_IN_CLUSTER',
       isError: false,
-      message: `${name} is not a node of the cluster, but runs Ceph and can access all data`,
+      message: `${name} is not a host of the cluster, but runs Ceph and can access all data`,
     }));
 
 const listOtherChecks = ({ bypass, checks, maintenanceHosts, osds, pool }: CephState): CephState['checks'] => {

@@ -36,8 +36,8 @@ const EFFECTS = {
   pause: 'is paused while its memory is copied',
   restart: 'is shut down and restarted',
   stop: 'is shut down and stays stopped',
-  stay: 'stays on the node',
-  leaving: 'is already leaving the node',
+  stay: 'stays on the host',
+  leaving: 'is already leaving the host',
 } as const satisfies Record<MigrationMethod, string>;
 
 export const isDowntime = (method: MigrationMethod): method is Downtime => DowntimeSchema.safeParse(method).success;

@@ -129,7 +129,7 @@ export const validateImageHeader = (
   if (format === null)
     throw invalid(
       'is not a qcow2 image, an ISO image or a raw disk with a boot sector',
-      'Compressed files and other formats require a node with QEMU. For a non-bootable raw disk, set the format to raw.',
+      'Compressed files and other formats require a host with QEMU. For a non-bootable raw disk, set the format to raw.',
     );
   if (declaredFormat !== null && declaredFormat !== format)
     throw invalid(`has the format ${format}, but the format ${declaredFormat} was specified`);

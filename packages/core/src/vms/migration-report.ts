@@ -22,4 +22,4 @@ export const describeMigration = ({ from, to, durationMs, pauseMs }: MigrationRe
 
 /** Returns the sentence that tells users that a transfer was not direct. */
 export const describeRelay = (reason: string): string =>
-  `The transfer used a replica as a relay, which is slower, because ${reason}.`;
+  `The transfer used a control plane host as a relay, which is slower, because ${reason}.`;

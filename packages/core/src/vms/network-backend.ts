@@ -29,4 +29,4 @@ export const hasOverlayNic = ({ nics }: WithNics): boolean => nics.some(({ netwo
 export const findBackendMismatch = (vm: WithNics, from: NetworkBackend, to: NetworkBackend): string | null =>
   from === to || !hasOverlayNic(vm)
     ? null
-    : `the VM uses ${DESCRIPTIONS[from]}, but the target node provides ${DESCRIPTIONS[to]}`;
+    : `the VM uses ${DESCRIPTIONS[from]}, but the target host provides ${DESCRIPTIONS[to]}`;

@@ -12,10 +12,10 @@ export const getQueueCount = (cpus: number): number => Math.min(cpus, MAX_QUEUES
 
 const VHOST_PROBLEMS = {
   emulated: 'the VM runs without KVM',
-  'no-device': 'the node has no usable /dev/vhost-net; run "modprobe vhost_net" there',
-  'no-permission': "the node's agent may not open /dev/vhost-net",
-  'hot-plug-failed': 'the node could not pass the devices to the running VM; reboot the VM',
-  'user-networking': 'the node has no network service',
+  'no-device': 'the host has no usable /dev/vhost-net; run "modprobe vhost_net" there',
+  'no-permission': "the host's agent may not open /dev/vhost-net",
+  'hot-plug-failed': 'the host could not pass the devices to the running VM; reboot the VM',
+  'user-networking': 'the host has no network service',
 } as const;
 
 export const VhostProblemSchema = z.enum(Object.keys(VHOST_PROBLEMS) as (keyof typeof VHOST_PROBLEMS)[]);

@@ -44,7 +44,7 @@ const SelectorsSchema = z
 export const PlacementRulesInputSchema = z.strictObject({
   requiredNodeSelectors: SelectorsSchema.refine(
     (selectors) => !selectors.every(isSatisfiable) || isSatisfiable(selectors.join(',')),
-    'no node can match all of these selectors, because they contradict each other',
+    'no host can match all of these selectors, because they contradict each other',
   )
     .optional()
     .describe('Label selectors that the node must all match.'),
@@ -95,8 +95,8 @@ export const hasAntiAffinity = ({ antiAffinity, spread }: CompiledRules): boolea
 
 /** Returns the kind and a description of each placement rule of a VM, for display. */
 export const listPlacementRules = (rules: PlacementRules): (readonly [string, string])[] => [
-  ...rules.requiredNodeSelectors.map((selector) => ['Node selector', `${selector} (required)`] as const),
-  ...rules.preferredNodeSelectors.map((selector) => ['Node selector', `${selector} (preferred)`] as const),
+  ...rules.requiredNodeSelectors.map((selector) => ['Host selector', `${selector} (required)`] as const),
+  ...rules.preferredNodeSelectors.map((selector) => ['Host selector', `${selector} (preferred)`] as const),
   ...rules.requiredAntiAffinity.map((selector) => ['Anti-affinity', `${selector} (required)`] as const),
   ...rules.preferredAntiAffinity.map((selector) => ['Anti-affinity', `${selector} (preferred)`] as const),
   ...rules.spread.map((vm) => ['Anti-affinity', `VM ${vm} (preferred)`] as const),

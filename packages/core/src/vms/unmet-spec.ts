@@ -13,7 +13,7 @@ const SUMMARIES: Readonly<Record<string, string>> = {
   Starting: 'starting',
   ShuttingDown: 'shutting down',
   Stopping: 'powering off',
-  NodeUnreachable: 'waiting for the node',
+  NodeUnreachable: 'waiting for the host',
   StartFailed: 'start failed',
   StopFailed: 'stop failed',
   UpdateFailed: 'update failed',

@@ -86,14 +86,14 @@ export const VM_SETTINGS = {
     fallback: 'x86_64',
     label: 'Architecture',
     description: 'The CPU architecture of the guest.',
-    defaultText: 'from the image, or that of the nodes',
+    defaultText: 'from the image, or that of the hosts',
     needsRestart: true,
   }),
   emulate: defineSetting({
     schema: z.boolean(),
     fallback: false,
     label: 'CPU emulation',
-    description: 'Emulate the CPU in software. This is slow, but lets the VM run on nodes of another architecture.',
+    description: 'Emulate the CPU in software. This is slow, but lets the VM run on hosts of another architecture.',
     defaultText: 'off',
     needsRestart: true,
   }),
@@ -102,8 +102,8 @@ export const VM_SETTINGS = {
     fallback: 'host',
     label: 'CPU model',
     description:
-      'The CPU features that the guest sees. `host` passes on all features of the node, and allows live migration only between identical CPUs.',
-    defaultText: 'the highest level up to `x86-64-v3` that all nodes support',
+      'The CPU features that the guest sees. `host` passes on all features of the host, and allows live migration only between identical CPUs.',
+    defaultText: 'the highest level up to `x86-64-v3` that all hosts support',
     needsRestart: true,
   }),
   smbiosUuid: defineSetting({

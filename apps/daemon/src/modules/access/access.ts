@@ -216,7 +216,7 @@ const createSetupSecretManager = (deps: SetupSecretDeps) => {
       if (record === null) return removeFile(file);
       if (!isDigestOf(record.sha256, secret)) {
         const hint =
-          'Use the setup-secret file on the replica that created the secret. If the file is lost, run "quorated init --user NAME" on any replica.';
+          'Use the setup-secret file on the host that created the secret. If the file is lost, run "quorated init --user NAME" on any host.';
         logger.info(
           { createdBy: record.createdBy, hint },
           'initial setup is required, and the setup secret is stored on another replica',

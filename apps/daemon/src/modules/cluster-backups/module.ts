@@ -97,7 +97,7 @@ export const startBackupModule = (
 const findRecoveryObstacle = ({ corrupt, journal }: BackupContext, runLog: Pick<RunLog, 'stage'>): string | null => {
   const restore = journal.current();
   if (restore !== null && isRestoreInProgress(restore))
-    return `restore ${restore.operation.id} is in progress on this replica`;
-  if (corrupt.fence() !== null) return 'the data on this replica is corrupt (it differs from the majority)';
-  return runLog.stage() === 'joining' ? 'this replica is still joining the cluster' : null;
+    return `restore ${restore.operation.id} is in progress on this host`;
+  if (corrupt.fence() !== null) return 'the data on this host is corrupt (it differs from the majority)';
+  return runLog.stage() === 'joining' ? 'this host is still joining the cluster' : null;
 };

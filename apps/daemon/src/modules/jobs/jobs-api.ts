@@ -70,8 +70,8 @@ export const createRequireCommand =
       if (eligible.some(({ commands }) => commands === null || commands.includes(String(payload['command'])))) continue;
       const allowed = [...new Set(eligible.flatMap(({ commands }) => commands ?? []))];
       throw new AppError('INVALID_INPUT', {
-        message: `${replica === undefined ? 'no replica allows' : `replica ${replica} does not allow`} the command ${String(payload['command']).slice(0, 200)}`,
-        hint: `Add the command to workers.commands in a replica's configuration, and restart that replica. ${allowed.length === 0 ? 'No commands are currently allowed' : `Currently allowed: ${allowed.join(', ')}`}.`,
+        message: `${replica === undefined ? 'no host allows' : `host ${replica} does not allow`} the command ${String(payload['command']).slice(0, 200)}`,
+        hint: `Add the command to workers.commands in a host's configuration, and restart quorated there. ${allowed.length === 0 ? 'No commands are currently allowed' : `Currently allowed: ${allowed.join(', ')}`}.`,
       });
     }
   };

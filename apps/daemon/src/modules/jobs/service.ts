@@ -220,8 +220,7 @@ const runOutsideMaintenance = async (
   const drained = new AbortController();
   const done = new AbortController();
   void waitForMaintenance(true, done.signal).then(
-    (isMarked) =>
-      isMarked && drained.abort(new AppError('STOPPING', { message: 'this replica is in maintenance mode' })),
+    (isMarked) => isMarked && drained.abort(new AppError('STOPPING', { message: 'this host is in maintenance mode' })),
   );
   try {
     await work(drained.signal);

@@ -31,7 +31,7 @@ const listVmClaims = ({ name, project, spec }: Described<'VM'>, context: PlanCon
     })),
     ...(nic.mac ? [{ value: `the MAC address ${nic.mac}`, path: ['spec', 'nics', index, 'mac'] }] : []),
     ...(nic.forwards ?? []).map(({ hostPort, protocol }, position) => ({
-      value: `the node port ${hostPort}/${protocol}`,
+      value: `the host port ${hostPort}/${protocol}`,
       path: ['spec', 'nics', index, 'forwards', position, 'hostPort'],
       group: 'forwards',
     })),
@@ -40,7 +40,7 @@ const listVmClaims = ({ name, project, spec }: Described<'VM'>, context: PlanCon
 const listBalancerClaims = ({ name, spec }: Described<'LoadBalancer'>): Claim[] => [
   ...listNetworkClaims(name, spec, ['spec']),
   ...(spec.published
-    ? [{ value: `the node port ${spec.published.port}/tcp`, path: ['spec', 'published', 'port'] }]
+    ? [{ value: `the host port ${spec.published.port}/tcp`, path: ['spec', 'published', 'port'] }]
     : []),
 ];
 

@@ -43,7 +43,7 @@ export const requireMtuFits = (
     const vm = vms.find((entry) => entry.node === node);
     if (vm === undefined || mtu >= (network.mtu ?? ETHERNET_MTU)) continue;
     throw new AppError('INVALID_INPUT', {
-      message: `VM ${vm.name} could not start, because bridge ${network.bridge} has an MTU of only ${mtu} on node ${node}`,
+      message: `VM ${vm.name} could not start, because bridge ${network.bridge} has an MTU of only ${mtu} on host ${node}`,
       hint: 'Raise the MTU of the bridge and its ports first.',
     });
   }

@@ -32,7 +32,7 @@ const SEND_FAILED = { reason: 'SendFailed', message: 'has not received the lates
 const ON_HOLD: SubjectLag = {
   node: null,
   reason: RESTORE_PENDING,
-  message: 'The cluster is on hold after a restore, so nodes keep the rules that they have.',
+  message: 'The cluster is on hold after a restore, so hosts keep the rules that they have.',
   generation: 0,
 };
 

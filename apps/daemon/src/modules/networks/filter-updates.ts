@@ -77,7 +77,7 @@ export const startFilterUpdates = (context: FilterUpdatesContext, sources: Filte
       if (links.connectedNodes().includes(node)) failures.set(node, { count, reason: errorChain(err).join(': ') });
       else failures.delete(node);
       const level = failures.get(node)?.count === FAILURES_BEFORE_WARNING ? 'warn' : 'debug';
-      logger[level]({ node, err }, 'failed to send the protected endpoints to a node; retrying');
+      logger[level]({ node, err }, 'failed to send the protected endpoints to a host; retrying');
       sent.delete(node);
       await clock.sleep(CHECK_EVERY_MS, signal).catch(() => undefined);
     } finally {

@@ -43,7 +43,7 @@ it('names the network and the project that a node fails to apply, and a failure 
     { code: 'NETWORK_SERVICE_FAILED', evidence: expect.stringContaining('network back.shop of project shop') },
   ]);
   expect(listChecks({ ...node('a'), sendError: 'timeout' })).toMatchObject([
-    { code: 'NETWORK_SERVICE_FAILED', evidence: expect.stringContaining('to the node: timeout') },
+    { code: 'NETWORK_SERVICE_FAILED', evidence: expect.stringContaining('to the host: timeout') },
   ]);
 });
 

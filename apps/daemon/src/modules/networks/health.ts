@@ -99,13 +99,13 @@ export const renderNetworkMetrics = (nodes: readonly ReportingNode[]): Promise<s
     new Gauge({ name, help, labelNames: ['node', ...labels], registers: [registry] });
   const mode = createGauge(
     'quorate_network_mode',
-    'Networking mode of the node. The value is 1 for that mode.',
+    'Networking mode of the host. The value is 1 for that mode.',
     'mode',
   );
-  const failures = createGauge('quorate_network_failures', "Number of current failures of the node's network service.");
+  const failures = createGauge('quorate_network_failures', "Number of current failures of the host's network service.");
   const peers = createGauge(
     'quorate_network_peers',
-    "Number of other nodes, by the result of the node's latest probe.",
+    "Number of other hosts, by the result of the host's latest probe.",
     'result',
   );
   const restarts = createGauge(

@@ -38,7 +38,7 @@ export const startOverlayControl = (
     const failures = [
       ...errors.map(({ network, reason }) => ({
         network,
-        failure: `failed to send the network to the node: ${reason}`,
+        failure: `failed to send the network to the host: ${reason}`,
       })),
       ...(report?.networks ?? []),
     ].filter(({ network }) => network !== PEERS_ID);

@@ -82,7 +82,7 @@ export const planNetwork = (
   const hidden = plan.type === 'overlay' ? findHiddenRoute(cidr, listCorroborated(routes)) : undefined;
   if (hidden)
     throw new AppError('IN_USE', {
-      message: `${cidr} would hide the route to ${hidden.route} of node ${hidden.node} from the guests`,
+      message: `${cidr} would hide the route to ${hidden.route} of host ${hidden.node} from the guests`,
       hint: 'Choose a different subnet, or omit the subnet to have a free one chosen.',
     });
   const other = others.find(
@@ -134,7 +134,7 @@ const planOverlay = (
 ): NetworkPlan => {
   if (bridge !== undefined || gateway !== undefined || input.vlan !== undefined)
     throw invalidInput(
-      'the bridge, gateway and vlan options apply only to bridge networks; in an overlay network, the node is the gateway',
+      'the bridge, gateway and vlan options apply only to bridge networks; in an overlay network, the host is the gateway',
     );
   if (input.mtu !== undefined && (input.mtu < MIN_OVERLAY_MTU || input.mtu > OVERLAY_MTU))
     throw invalidInput(`the MTU of an overlay network must be between ${MIN_OVERLAY_MTU} and ${OVERLAY_MTU}`);
@@ -142,7 +142,7 @@ const planOverlay = (
   if (loopback !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `guests cannot reach the DNS server ${loopback}`,
-      hint: 'To use the resolver of the node, specify no DNS server. For an existing network, use "--dns none".',
+      hint: 'To use the resolver of the host, specify no DNS server. For an existing network, use "--dns none".',
     });
   const findFree = (avoided: readonly HostRoute[]) =>
     Array.from({ length: 256 }, (_, index) => `10.93.${index}.0/24`).find(

@@ -66,7 +66,7 @@ it("protects a node's own ports only on the address from which it connects, unle
   expect(listBlocked(planNode(facts), OWN)).toEqual([3_300, 5_432, 8_080, 51_820, 61_000]);
   expect(listBlocked(planNode(facts), OUTSIDE)).toEqual([61_000]);
   expect(listBlocked(planNode(facts, { isTrusted: true }), OUTSIDE)).toEqual([3_300, 5_432, 8_080, 51_820]);
-  expect(check(planNode(facts), OWN, 5_432).message).toContain('reported by node b.');
+  expect(check(planNode(facts), OWN, 5_432).message).toContain('reported by host b.');
 });
 
 it.each([
@@ -116,5 +116,5 @@ it('accepts no ports from a pool without a trusted node, and names its nodes', (
   const pool = { place: { type: 'rbd' }, nodes: ['b'], cephDaemons: { hosts: [OUTSIDE], ports: [443] } };
   const endpoints = planPoolEndpoints([pool as PoolRecord], [{ name: 'a', isReplica: true }, { name: 'b' }]);
   expect(listBlocked(endpoints, OUTSIDE)).toEqual([3_300]);
-  expect(check(endpoints, OUTSIDE, 3_300).message).toContain('reported by node b.');
+  expect(check(endpoints, OUTSIDE, 3_300).message).toContain('reported by host b.');
 });

@@ -301,7 +301,7 @@ const createDeliveries = (context: SenderContext, { links, hasReported, onChange
       const isConnected = links.connectedNodes().includes(node);
       delivery.error = isConnected ? { count, reason: errorChain(err).join(': ') } : undefined;
       const level = isConnected && count === FAILURES_BEFORE_WARNING ? 'warn' : 'debug';
-      logger[level]({ node, network, err }, 'failed to send the state of a network to a node; retrying');
+      logger[level]({ node, network, err }, 'failed to send the state of a network to a host; retrying');
       throw err;
     } finally {
       onChange(network);

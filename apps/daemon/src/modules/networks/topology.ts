@@ -35,11 +35,11 @@ export const listServiceFailures = ({ report, overlay, sendError }: ReportingNod
   if (report === undefined) return [];
   if (report.serviceError !== null) return [report.serviceError];
   if (sendError !== undefined)
-    return [`failed to send the network state to the node: ${sendError}`, ...report.failures];
+    return [`failed to send the network state to the host: ${sendError}`, ...report.failures];
   const isRegistered = report.identity === null || report.identity.publicKey === overlay?.identity?.publicKey;
   return isRegistered
     ? report.failures
-    : ['the WireGuard key is not registered, possibly because another node has the same key', ...report.failures];
+    : ['the WireGuard key is not registered, possibly because another host has the same key', ...report.failures];
 };
 
 /** Describes all networking failures of a node, for display. */

@@ -90,19 +90,19 @@ export const checkCaller = (
   known: KnownNodes | null,
   caller: NodeCaller,
 ): AppError | null => {
-  if (known === null) return new AppError('STARTING', { message: 'this replica is still starting' });
+  if (known === null) return new AppError('STARTING', { message: 'this host is still starting' });
   const record = known.records.get(caller.name)?.value;
   const isRecorded = record?.publicKeyPem === caller.publicKeyPem;
   if (!isRecorded && !caller.isCertified)
     return new AppError('UNAUTHENTICATED', {
-      message: 'the client certificate does not belong to a node of this cluster',
+      message: 'the client certificate does not belong to a host of this cluster',
     });
   // A vacant record still has the key of the old host, for longer than a revocation lasts.
   const isReplaced = record?.isVacant && isRecorded && caller.publicKeyPem !== null;
   if (isReplaced || context.revokedCertificates.revokedAt(caller) !== null) return nodeRemovedError(caller.name);
   if (record !== undefined && !isRecorded) return nameTakenError(caller.name);
   if (record === undefined && !caller.needsNoRecord)
-    return new AppError('UNAUTHENTICATED', { message: `node ${caller.name} is not registered in this cluster` });
+    return new AppError('UNAUTHENTICATED', { message: `host ${caller.name} is not registered in this cluster` });
   return context.gate.isOpen() ? null : gateClosedError(context);
 };
 
@@ -197,7 +197,7 @@ const hasUsedToken = (
   const ownUse = uses.find((use) => use.joinId === serial);
   // A host can repeat its use even after the token has expired, so the repeat must not register a second name.
   if (ownUse !== undefined && ownUse.memberName !== name)
-    throw new AppError('CONFLICT', { message: `this host has already joined as node ${ownUse.memberName}` });
+    throw new AppError('CONFLICT', { message: `this host has already joined as ${ownUse.memberName}` });
   if (ownUse === undefined && uses.length >= maxUses)
     throw new AppError('JOIN_TOKEN_EXHAUSTED', { message: 'the join token has reached its maximum number of uses' });
   return ownUse !== undefined;
@@ -205,8 +205,8 @@ const hasUsedToken = (
 
 const nodeRemovedError = (name: string): AppError =>
   new AppError('CERTIFICATE_REVOKED', {
-    message: `node ${name} was removed from the cluster`,
-    hint: 'To add the node again, run "quorate host add --vms-only", then run the printed command on the node.',
+    message: `host ${name} was removed from the cluster`,
+    hint: 'To add the host again, run "quorate host add --vms-only", then run the printed command on the host.',
   });
 
 const nameTakenError = (name: string): AppError =>
@@ -220,5 +220,5 @@ const gateClosedError = ({ gate }: Pick<AdmissionContext, 'gate'>): AppError =>
     ? suspensionUnknownError()
     : new AppError('CLONE_SUSPENDED', {
         message:
-          'this cluster is suspended because it was cloned or restored from another cluster, so it does not manage nodes',
+          'this cluster is suspended because it was cloned or restored from another cluster, so it does not manage hosts',
       });

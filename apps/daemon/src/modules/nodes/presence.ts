@@ -88,7 +88,7 @@ export const startPresence = (context: PresenceContext, { store, links, onChange
     hasSuspects = suspects.some(({ isAnswering }) => isAnswering);
     for (const { value, modRevision } of suspects.filter(({ isAnswering }) => !isAnswering)) {
       const event = await events.toPut(
-        { type: 'node.not-ready', subject: value.name, detail: 'The node missed two heartbeats' },
+        { type: 'node.not-ready', subject: value.name, detail: 'The host missed two heartbeats' },
         runSignal,
       );
       const compares = [store.unchanged(value.name, modRevision), store.silent(value.name)];
@@ -179,7 +179,7 @@ const createHeartbeatHandler = (context: PresenceContext, { store, getKnown }: H
       return { everyMs: RETRY_DELAY_MS };
     const before = found?.value ?? buildNodeRecord({ name, publicKeyPem, facts }, clock.now());
     if (before.publicKeyPem !== publicKeyPem)
-      throw new AppError('CONFLICT', { message: `another host is already registered as node ${name}` });
+      throw new AppError('CONFLICT', { message: `another host is already registered as ${name}` });
     const alive = await store.alive(name, ttlSeconds, runSignal);
     const event = await Promise.all(listEvents(before, facts, found === null).map((it) => events.toPut(it, runSignal)));
     const after = {

@@ -85,7 +85,7 @@ const fingerprintCluster = (context: NodesContext): string =>
 const relayLink = ({ client, observer }: NodesContext, url: string, caller: NodeCaller): Promise<Duplex> => {
   const member = observer.feed.get().members.find(({ isSelf, replicaUrl }) => !isSelf && replicaUrl === url);
   if (member === undefined || !observer.isResponding(member.id))
-    throw new AppError('NOT_FOUND', { message: `no replica at ${url} responds to this replica` });
+    throw new AppError('NOT_FOUND', { message: `no control plane host at ${url} responds to this host` });
   return client().relayLink(url, caller);
 };
 
@@ -102,7 +102,7 @@ const serveNodeRequests = (
   const requireCaller = (node: string): NodeCaller => {
     const caller = callers.get(node);
     if (caller === undefined)
-      throw new AppError('NODE_UNREACHABLE', { message: `the connection to node ${node} was closed` });
+      throw new AppError('NODE_UNREACHABLE', { message: `the connection to host ${node} was closed` });
     return caller;
   };
   links.handle(nodeRequests.heartbeat, ({ facts }, requester) =>
@@ -116,7 +116,7 @@ const serveNodeRequests = (
       });
     // With a certificate of the current generation but no record, the node could not connect again.
     if (!presence.getKnown()?.records.has(node))
-      throw new AppError('STARTING', { message: `node ${node} is not registered yet` });
+      throw new AppError('STARTING', { message: `host ${node} is not registered yet` });
     return issueCertificate(node, publicKeyPem);
   });
 
@@ -179,7 +179,7 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
     const rejection =
       getRejection(caller) ??
       (isDuplicate
-        ? new AppError('CONFLICT', { message: `another host is already connected as node ${caller.name}` })
+        ? new AppError('CONFLICT', { message: `another host is already connected as ${caller.name}` })
         : null);
     if (rejection !== null) throw rejection;
     return (socket) => {

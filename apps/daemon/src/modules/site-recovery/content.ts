@@ -64,7 +64,7 @@ const openBucket = async (deps: SiteDeps, signal: AbortSignal) => {
   const clusterKey = deps.clusterKey();
   if (clusterKey === null)
     throw new AppError('CLUSTER_KEY_MISSING', {
-      message: 'this replica does not have the cluster key yet',
+      message: 'this host does not have the cluster key yet',
       data: { isFinal: false },
     });
   const folder = toContentFolder(settings.current);

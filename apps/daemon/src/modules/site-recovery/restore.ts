@@ -37,9 +37,9 @@ export const requireLostNodes = (
   throw new AppError('CONFLICT', {
     message:
       responding.length > 0
-        ? `these nodes were declared lost, but they respond: ${formatNames(responding)}`
-        : `these nodes do not respond, but they were not declared lost: ${formatNames(undeclared)}`,
-    hint: 'Check the nodes with "quorate node list", and run "quorate cluster site restore" again.',
+        ? `these hosts were declared lost, but they respond: ${formatNames(responding)}`
+        : `these hosts do not respond, but they were not declared lost: ${formatNames(undeclared)}`,
+    hint: 'Check the hosts with "quorate node list", and run "quorate cluster site restore" again.',
     // A node needs a moment to reconnect to a replica that has restarted.
     data: { isFinal: responding.length > 0 },
   });
@@ -86,7 +86,7 @@ export const runSiteRestore = async (
   // Otherwise failover would try to start the HA VMs as soon as their empty pools are connected.
   for (const { record } of vms) if (record !== null) await deps.vms.markLost(record, signal);
 
-  run.progress({ percent: null, message: 'connecting the storage pools to the new nodes' });
+  run.progress({ percent: null, message: 'connecting the storage pools to the new hosts' });
   for (const { place } of await deps.pools.known(signal))
     await deps.pools
       .reconnect({ name: place.name, nodes: inventory.reachableNodes }, signal)
@@ -111,10 +111,10 @@ const waitForHeartbeatsToExpire = async ({ clock, config, nodes }: SiteDeps, { o
     if (alive === undefined) return;
     if (clock.monotonic() > deadlineMs)
       throw new AppError('CONFLICT', {
-        message: `node ${alive.name} was declared lost, but it still sends heartbeats`,
-        hint: 'Power off the node or repair its network, and run "quorate cluster site restore" again.',
+        message: `host ${alive.name} was declared lost, but it still sends heartbeats`,
+        hint: 'Power off the host or repair its network, and run "quorate cluster site restore" again.',
       });
-    run.progress({ percent: null, message: `waiting for the heartbeat of node ${alive.name} to expire` });
+    run.progress({ percent: null, message: `waiting for the heartbeat of host ${alive.name} to expire` });
     await clock.sleep(500, run.signal);
   }
 };
@@ -166,7 +166,7 @@ const deleteLostNodes = async (deps: SiteDeps, { options, run: { signal }, repor
   const mutation = toJobMutation(options.by, signal);
   for (const name of options.lostNodes.filter((node) => vms.find('node', node).length === 0))
     await deps.removeNode({ name, force: true, confirm: name }, mutation).catch((error: unknown) => {
-      report.warn(`Node ${name} was not deleted: ${toAppError(error).message}`);
+      report.warn(`Host ${name} was not deleted: ${toAppError(error).message}`);
     });
 };
 

@@ -77,13 +77,13 @@ const validateRestore = async (deps: SiteDeps, input: RestoreSiteInput, signal: 
   if (deps.generation === 1)
     throw new AppError('CONFLICT', {
       message: 'a site restore requires a cluster that was restored from a cluster backup',
-      hint: 'If all replicas are lost, run "quorated restore --from-bucket" on a new host first. To restore one VM, run "quorate restore".',
+      hint: 'If all control plane hosts are lost, run "quorated restore --from-bucket" on a new host first. To restore one VM, run "quorate restore".',
     });
   if ((await deps.restoreHold.read(signal))?.state === 'pending')
     throw onHoldError('the site cannot be restored until an administrator runs "quorate cluster restore accept"');
   if (input.confirm !== SITE_RESTORE_CONFIRMATION)
     throw new AppError('CONFIRMATION_REQUIRED', {
-      message: 'a site restore replaces the VMs of the lost nodes with their backups, and requires confirmation',
+      message: 'a site restore replaces the VMs of the lost hosts with their backups, and requires confirmation',
       hint: `Send the request again with confirm=${SITE_RESTORE_CONFIRMATION}.`,
     });
   const { fallbackPool } = input;
@@ -93,7 +93,7 @@ const validateRestore = async (deps: SiteDeps, input: RestoreSiteInput, signal: 
   requireLostNodes(inventory, input.lostNodes);
   if (inventory.reachableNodes.length === 0 && inventory.unreachableNodes.length > 0)
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: 'the cluster has no reachable node on which to restore VMs and images',
-      hint: 'Run "sudo quorated node enable" on this host, or join new nodes.',
+      message: 'the cluster has no reachable host on which to restore VMs and images',
+      hint: 'Run "sudo quorated node enable" on this host, or join new hosts.',
     });
 };

@@ -22,7 +22,7 @@ export const uploadContent = async (deps: SiteDeps, { bucket, content }: Transfe
     const stream = { content: deps.files.read(content.file, { from: 0, to: sizeBytes }, signal), sizeBytes };
     return putEncrypted(bucket.objects, { ...object, ...stream }, { pace: (bytes) => limit(bytes, signal), signal });
   }
-  let failure: unknown = new AppError('FILE_UNAVAILABLE', { message: 'no reachable node has a copy of the image' });
+  let failure: unknown = new AppError('FILE_UNAVAILABLE', { message: 'no reachable host has a copy of the image' });
   for await (const { copy } of deps.pools.lookUpImageCopies(content.image, signal)) {
     if (!copy) continue;
     const { node, volume } = copy;
@@ -65,7 +65,7 @@ const restoreImage = async (
       nodes.flatMap(({ node, freeBytes }) => (freeBytes ? { node, freeBytes, place } : [])),
     )
     .sort((a, b) => b.freeBytes - a.freeBytes);
-  if (target === undefined) throw new AppError('NODE_UNSCHEDULABLE', { message: 'no node is ready' });
+  if (target === undefined) throw new AppError('NODE_UNSCHEDULABLE', { message: 'no host is ready' });
   const volume = baseImageVolume(image, target.place);
   const { node } = target;
   const input = { volume, sizeBytes: copy.sizeBytes };

@@ -10,8 +10,8 @@ import { canReadKind, type JobCaller, type JobOwnership, requireCancelJob } from
 import { JobIdSchema } from '@quorate/core/jobs/job-id-schema';
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import { isTaskKind } from '@quorate/core/tasks/task-jobs';
-import { createOwnerLookup } from '../../platform/rpc/project-access';
 import { createVisibilityTest } from '../../platform/events/router';
+import { createOwnerLookup } from '../../platform/rpc/project-access';
 import { includesOwner } from '../../platform/rpc/project-scope';
 import type { ApiServices } from '../../platform/rpc/services';
 import { createJobOwnerLookup, type JobContext, requireReadJobs } from '../jobs/queue/job-permissions';

@@ -24,7 +24,7 @@ const watchCondition = ({ node, sources, isMet, reason }: Condition, access: Abo
   if (access.signal.aborted) return;
   const check = (): void => {
     if (access.signal.aborted || isMet()) return;
-    const message = `node ${node} lost its access to the backup repository, because ${reason}`;
+    const message = `host ${node} lost its access to the backup repository, because ${reason}`;
     access.abort(new AppError('CONFLICT', { message, data: { isFinal: false } }));
   };
   for (const source of sources) {

@@ -46,7 +46,7 @@ export const findBackupUse = async (deps: UserDeps, record: VmBackupRecord, sign
   const node = vm === undefined ? deps.findUnmanagedReader(record.id) : undefined;
   if (node !== undefined)
     return new AppError('IN_USE', {
-      message: `node ${node} reports that an unmanaged VM is still being restored from this VM backup`,
+      message: `host ${node} reports that an unmanaged VM is still being restored from this VM backup`,
       hint: 'An administrator must adopt or discard that VM. Run "quorate vm list --unmanaged" to find it.',
     });
   if (vm === undefined) return null;

@@ -63,8 +63,8 @@ const listNodes = async (deps: BackupsDeps, record: StoredVmBackup, { directNode
   const capable = ready.filter((node) => findMissingCapabilities(node, ['libguestfs']) === null);
   if (ready.length === 0)
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: 'file restore requires a ready node with QEMU that is trusted or has the VM',
-      hint: 'Trust a node with "quorate host set --trust NAME", or restore the backup as a new VM.',
+      message: 'file restore requires a ready host with QEMU that is trusted or has the VM',
+      hint: 'Trust a host with "quorate host set --trust NAME", or restore the backup as a new VM.',
     });
   if (capable.length === 0)
     throw new AppError('LIBGUESTFS_MISSING', {
@@ -94,7 +94,7 @@ const runSession = async (deps: BackupsDeps, record: StoredVmBackup, onReady: (s
   const errors: unknown[] = [];
   for (const node of await listNodes(deps, record, repository)) {
     const idle = new AbortController();
-    const message = `node ${node} did not open the backup in time`;
+    const message = `host ${node} did not open the backup in time`;
     const idleTimer = setTimeout(() => idle.abort(new AppError('NODE_UNREACHABLE', { message })), MAX_IDLE_MS).unref();
     try {
       const grant = { repository, node, permission: 'read', run, readerOf: record.vm } as const;
@@ -114,7 +114,7 @@ const runSession = async (deps: BackupsDeps, record: StoredVmBackup, onReady: (s
       if (isAppError(error, 'QUOTA_EXCEEDED'))
         errors.push(
           new AppError('RATE_LIMITED', {
-            message: `project ${project} already has ${maxProjectSessions} open backups on node ${node}`,
+            message: `project ${project} already has ${maxProjectSessions} open backups on host ${node}`,
             hint: 'Wait for the downloads from other backups to finish.',
             data: { budget: 'openRequests', retryAfterSeconds: 5 },
           }),

@@ -74,7 +74,7 @@ const startQueue = () => {
   });
   const backups = {
     requireTrustedDestination: async (_: unknown, { node }: VmBackupDestination) => {
-      if (node === 'untrusted') throw new AppError('BACKUP_LOCATION_UNTRUSTED', { message: 'the node is not trusted' });
+      if (node === 'untrusted') throw new AppError('BACKUP_LOCATION_UNTRUSTED', { message: 'the host is not trusted' });
     },
   };
   const engine = createJobsEngine(

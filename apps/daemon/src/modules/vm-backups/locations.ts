@@ -18,7 +18,7 @@ import type { BackupsDeps } from './deps';
 
 /** Describes a backup location for messages. */
 export const describeLocation = (location: BackupLocation): string =>
-  location.kind === 'node' ? `storage pool ${location.pool.name} on node ${location.node}` : 'the object store';
+  location.kind === 'node' ? `storage pool ${location.pool.name} on host ${location.node}` : 'the object store';
 
 /** Returns a pool by name. Throws `NOT_FOUND`. */
 export const getPool = async ({ pools }: BackupsDeps, name: string, signal: AbortSignal): Promise<KnownPool> =>
@@ -37,7 +37,7 @@ export const getBucket = async (deps: BackupsDeps, place: string, signal: AbortS
   const bucket = await findBucket(deps, place, signal);
   if (bucket !== null) return bucket;
   throw new AppError('CONFLICT', {
-    message: `the backup location ${place} is not the object store configured on this replica`,
+    message: `the backup location ${place} is not the object store configured on this host`,
     hint: 'Check the object store settings with "quorate cluster backup policy show".',
   });
 };
@@ -76,8 +76,8 @@ export const locationExists = async (deps: BackupsDeps, place: BackupLocation, s
 /** Builds the error for a location that no node has. */
 export const noAccessError = (location: BackupLocation): AppError =>
   new AppError('NODE_UNSCHEDULABLE', {
-    message: `no node of this cluster has access to ${describeLocation(location)}`,
-    hint: 'Run "quorate node list" and "quorate storage list" to see the nodes and their storage pools.',
+    message: `no host of this cluster has access to ${describeLocation(location)}`,
+    hint: 'Run "quorate node list" and "quorate storage list" to see the hosts and their storage pools.',
   });
 
 /**
@@ -103,10 +103,10 @@ type LocationRequest = {
 };
 
 const untrustedError = ({ place, isShared }: KnownPool, untrusted: readonly string[]): AppError => {
-  const restrict = `restrict the pool to trusted nodes with "quorate storage set ${place.name} --node NAME", or `;
+  const restrict = `restrict the pool to trusted hosts with "quorate storage set ${place.name} --node NAME", or `;
   return new AppError('BACKUP_LOCATION_UNTRUSTED', {
-    message: `storage pool ${place.name} cannot store the backup, because root could delete it on these nodes, which are not trusted: ${formatNames(untrusted)}`,
-    hint: `If a node may read and delete all backups, an administrator can run "quorate host set --trust ${untrusted.length === 1 ? untrusted[0] : 'NAME'}". Otherwise, ${isShared ? restrict : ''}use the object store or a pool on a trusted node.`,
+    message: `storage pool ${place.name} cannot store the backup, because root could delete it on these hosts, which are not trusted: ${formatNames(untrusted)}`,
+    hint: `If a host may read and delete all backups, an administrator can run "quorate host set --trust ${untrusted.length === 1 ? untrusted[0] : 'NAME'}". Otherwise, ${isShared ? restrict : ''}use the object store or a pool on a trusted host.`,
     data: { pool: place.name, nodes: [...untrusted] },
   });
 };
@@ -134,8 +134,8 @@ const chooseDefaultNode = async (
   const ready = inService.length > 0 ? inService : others.filter(({ isAlive }) => isAlive);
   if (ready.length === 0)
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `the trusted nodes that can store the backup are down: ${formatNames(others.map(({ name }) => name))}`,
-      hint: 'Start one of them, run "quorate host set --trust" for another node, or configure an object store.',
+      message: `the trusted hosts that can store the backup are down: ${formatNames(others.map(({ name }) => name))}`,
+      hint: 'Start one of them, run "quorate host set --trust" for another host, or configure an object store.',
     });
   const capable = ready.filter((node) => findMissingCapabilities(node, ['restic']) === null);
   const candidates = (capable.length > 0 ? capable : ready).map(({ name }) => name);
@@ -190,8 +190,8 @@ const choosePoolLocation = async (
     destination.node ?? (pool.isShared ? pool.nodes[0] : await chooseDefaultNode(deps, { pool, sourceNode }, signal));
   if (node === undefined || !pool.nodes.includes(node))
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `${node === undefined ? 'no node has' : `node ${node} does not exist or does not have`} storage pool ${name}`,
-      hint: `Run "quorate storage show ${name}" to see the nodes of the pool.`,
+      message: `${node === undefined ? 'no host has' : `host ${node} does not exist or does not have`} storage pool ${name}`,
+      hint: `Run "quorate storage show ${name}" to see the hosts of the pool.`,
     });
   const [pools, nodes] = await Promise.all([deps.pools.known(signal), deps.nodes(signal)]);
   const untrusted = findExposedNodes({ pools, nodes }, { name, node });
@@ -215,7 +215,7 @@ export const chooseLocation = async (
   const isNamed = node !== undefined || pool !== undefined;
   if (to === 'object-store' && isNamed)
     throw new AppError('INVALID_INPUT', {
-      message: 'a VM backup can be stored either in the object store or on a node, but not both',
+      message: 'a VM backup can be stored either in the object store or on a host, but not both',
     });
   const bucket = isNamed || to === 'node' ? null : await deps.policy.bucket(signal);
   if (bucket !== null) return { kind: 'object-store', bucket: bucket.current.place };

@@ -15,7 +15,7 @@ export const createNodeQueue = (activity: string) => {
   ): Promise<T> => {
     const queue = queues.get(node) ?? createFairQueue(1);
     queues.set(node, queue);
-    progress({ percent: null, message: `waiting to start the ${activity} on node ${node}` });
+    progress({ percent: null, message: `waiting to start the ${activity} on host ${node}` });
     const release = await queue.acquire(project, { signal });
     try {
       return await task();

@@ -55,7 +55,7 @@ export const getProjectKey = ({ clusterKey }: BackupsDeps, { project }: Pick<Rep
   const key = clusterKey();
   if (key !== null) return { key, project };
   throw new AppError('CLUSTER_KEY_MISSING', {
-    message: 'this replica does not have the cluster key yet',
+    message: 'this host does not have the cluster key yet',
     data: { isFinal: false },
   });
 };
@@ -147,7 +147,7 @@ export const isWritable = async (deps: BackupsDeps, { lineage, place }: Reposito
 const unknownKeyError = (url: string): AppError =>
   new AppError('DECRYPTION_FAILED', {
     message: `the password of the backup repository ${url} was not encrypted with a key of this cluster`,
-    hint: 'Add the missing cluster key from a recovery kit to the file ca/cluster.key on the replicas.',
+    hint: 'Add the missing cluster key from a recovery kit to the file ca/cluster.key on the control plane hosts.',
   });
 
 /** Returns a repository's password. Throws `DECRYPTION_FAILED` or `CLUSTER_KEY_MISSING`. */

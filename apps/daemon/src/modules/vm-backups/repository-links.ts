@@ -29,7 +29,7 @@ const requireTrusted = async ({ nodes }: LinksDeps, { node, signal }: Call): Pro
   if (node === THIS_REPLICA || (await nodes(signal)).some((other) => other.name === node && isTrustedNode(other)))
     return;
   throw new AppError('FORBIDDEN', {
-    message: `node ${node} is not trusted to maintain backup repositories`,
+    message: `host ${node} is not trusted to maintain backup repositories`,
     hint: 'Retry the operation, which then runs on a trusted host.',
     data: { isFinal: false },
   });

@@ -73,7 +73,7 @@ const runBootTest = async (
   const { place: pool } = await getPool(deps, LOCAL_POOL, signal);
   const verified = scope === 'new' ? await findVerifiedSnapshot(deps, record, signal) : undefined;
   const input = { cpus, memoryBytes, settings, snapshotId, treeId, verified, files, disks, pool };
-  let reason = "neither the VM's node nor a trusted node is ready and has QEMU and the firmware that the VM needs";
+  let reason = "neither the VM's host nor a trusted host is ready and has QEMU and the firmware that the VM needs";
   for (const node of await listTestNodes(deps, { record, repository }, signal)) {
     const { project } = record.vm;
     const maxBytes = await findRemainingShare(deps, { project, pool, node }, signal);
@@ -93,12 +93,12 @@ const runBootTest = async (
         throw error;
       const { message, hint } = remainingShareError(deps, { project, pool, node, bytes: maxBytes ?? 0 });
       reason = error.code === 'QUOTA_EXCEEDED' ? `${message}. ${hint}` : error.message;
-      run.log(`node ${node} cannot verify the backup: ${reason}`, 'note');
+      run.log(`host ${node} cannot verify the backup: ${reason}`, 'note');
     }
   }
   throw new AppError('NODE_UNSCHEDULABLE', {
     message: `cannot run a boot test of the VM backup: ${reason}`,
-    hint: `The backup is kept. Prepare or trust a node, and then run "quorate backup verify ${record.id}".`,
+    hint: `The backup is kept. Prepare or trust a host, and then run "quorate backup verify ${record.id}".`,
   });
 };
 

@@ -215,7 +215,7 @@ export const vmsRouter = t.router({
       if (input.bytesPerSecond !== undefined && ctx.actor.budgetOwner !== undefined)
         throw new AppError('FORBIDDEN', {
           message: 'a bandwidth limit requires the operator role, because other projects wait for a slow migration',
-          hint: 'Migrate the VM without a bandwidth limit. The limits of the nodes still apply.',
+          hint: 'Migrate the VM without a bandwidth limit. The limits of the hosts still apply.',
         });
       return ctx.services.vms.migrate(input, toMutationContext(ctx, signal));
     }),

@@ -255,7 +255,7 @@ const registerNodeHandlers = (deps: VmsDeps, reconcile: (node: string) => void):
     // The VM may have no record, so reconcile the node once it has acted on the verdict.
     if (verdict.kind === 'keep' && (verdict.isStale || request.mark.generation !== deps.generation))
       void reconcileLater().catch(
-        warnAndContinue(deps.logger, 'failed to reconcile a node after a migration', {
+        warnAndContinue(deps.logger, 'failed to reconcile a host after a migration', {
           node: requester.node,
           signal: deps.signal,
         }),

@@ -42,6 +42,7 @@ export const TABS: readonly PaletteLink[] = [
   ['Connection check', '/networks?check=1', 'network explain firewall allowed denied blocked', 'member'],
   ['Backup policies', '/backups?tab=policies', 'schedule retention coverage unprotected missing', 'member'],
   ['Backup destinations', '/backups?tab=destinations', 'repositories restic check password s3 object store'],
+  ['Disaster recovery', '/recovery', 'lost quorum'],
   ['Queues', '/jobs?tab=queues', 'jobs pause resume drain limits'],
   ['Schedules', '/jobs?tab=schedules', 'jobs cron'],
   ['Workers', '/jobs?tab=workers', 'jobs kinds'],

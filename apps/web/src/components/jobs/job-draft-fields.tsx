@@ -94,7 +94,7 @@ export const JobDraftFields = ({ replicas, withDelay }: JobDraftFieldsProps) => 
           name="job.replica"
           label="Runs on"
           options={[
-            { value: '', label: 'Any replica' },
+            { value: '', label: 'Any host' },
             ...replicas.map((name) => ({ value: name, label: `Only ${name}` })),
           ]}
         />
@@ -106,8 +106,8 @@ export const JobDraftFields = ({ replicas, withDelay }: JobDraftFieldsProps) => 
 const AllowedCommands = ({ commands }: { readonly commands: readonly string[] }) => (
   <p className="text-xs text-soft">
     {commands.length === 0
-      ? 'No commands are allowed on any replica yet. List the allowed commands in the configuration key '
-      : 'Commands allowed on at least one replica: '}
+      ? 'No commands are allowed on any host yet. List the allowed commands in the configuration key '
+      : 'Commands allowed on at least one host: '}
     <code className="font-mono wrap-anywhere">{commands.length === 0 ? 'workers.commands' : commands.join(', ')}</code>.
   </p>
 );

@@ -28,7 +28,7 @@ export const KIND_EXAMPLES: Readonly<Record<string, { readonly meaning: string; 
     payload: { url: 'https://example.org/hook', method: 'POST', body: { hello: 'world' } },
   },
   'command.run': {
-    meaning: "Runs a command on a replica's host, without a shell. The replica's configuration must allow the command.",
+    meaning: "Runs a command on a host, without a shell. The host's configuration must allow the command.",
     payload: { command: '/path/of/the/command', args: [] },
   },
 };

@@ -2,14 +2,14 @@
 import type { ProjectRoles, Role, Scope } from '@quorate/core/access/role';
 
 export const scopeLabels = {
-  cluster: 'Cluster and replicas',
+  cluster: 'Cluster and hosts',
   'join-tokens': 'Join tokens',
   events: 'Events',
   jobs: 'Jobs',
   backups: 'Cluster backups',
   kv: 'Key-value store',
   files: 'Files',
-  vms: 'VMs, nodes, storage, images, networks',
+  vms: 'VMs, hosts, storage, images, networks',
   certificates: 'Certificates',
   settings: 'Settings',
   access: 'Users, API tokens, sessions',

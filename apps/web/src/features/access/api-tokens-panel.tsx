@@ -64,7 +64,7 @@ export const ApiTokensPanel = ({ disabledReason, currentUser }: ApiTokensPanelPr
             done: 'revoked',
             icon: Ban,
             word: 'revoke',
-            consequence: 'All replicas immediately reject these tokens and any tokens that were created with them.',
+            consequence: 'All hosts immediately reject these tokens and any tokens that were created with them.',
             run: ({ id }, idempotency) => api.access.tokens.revoke.mutate({ id }, idempotency),
           },
         ]}
@@ -141,7 +141,7 @@ const RevokeApiTokenDialog = ({ token, disabledReason, onClose }: RevokeApiToken
       onClose={onClose}
     >
       <p>
-        All replicas immediately reject requests that use this token.{' '}
+        All hosts immediately reject requests that use this token.{' '}
         {token.lastUsedAt === null ? (
           'The token has never been used.'
         ) : (

@@ -73,7 +73,7 @@ export const CreateTokenDialog = ({ disabledReason, limit, onClose }: CreateToke
     <FormDialog
       form={form}
       title="Create API token"
-      description="The token is valid on every replica until it expires or is revoked. It stops working if the user who created it is disabled or deleted."
+      description="The token is valid on every host until it expires or is revoked. It stops working if the user who created it is disabled or deleted."
       sticky={false}
       verb="Create"
       icon={KeyRound}

@@ -169,8 +169,8 @@ export const RevokeSessionsDialog = ({
     >
       <p>
         {sessionIds.length === 1 ? 'The only session' : `All ${sessionIds.length} sessions`} of{' '}
-        <span className="font-semibold wrap-anywhere">{userName}</span> will be revoked immediately on every replica.
-        The user can sign in again. API tokens are not affected.
+        <span className="font-semibold wrap-anywhere">{userName}</span> will be revoked immediately on every host. The
+        user can sign in again. API tokens are not affected.
       </p>
       <SelfWarning isSelf={isSelf} text="You will also be signed out of this browser." />
     </ConfirmDialog>

@@ -229,7 +229,7 @@ export const DeleteAcmeDialog = ({ onClose }: DialogProps) => (
     onClose={onClose}
   >
     <p>
-      The settings, the account key and the certificate are deleted. The replicas immediately use their default
+      The settings, the account key and the certificate are deleted. The hosts immediately use their default
       certificates again, so browsers and API clients that trust only the ACME CA can no longer connect.
     </p>
   </ConfirmDialog>

@@ -32,7 +32,7 @@ const PHASES = {
     label: 'Not set up',
     text: 'Browsers trust the dashboard only if they trust the cluster CA or your custom certificate.',
   },
-  pending: { tone: 'info', label: 'Pending', text: 'Waiting for a replica to start the order.' },
+  pending: { tone: 'info', label: 'Pending', text: 'Waiting for a host to start the order.' },
   ordering: { tone: 'info', label: 'Ordering', text: 'The CA is validating the domain names.' },
   valid: { tone: 'ok', label: 'Valid', text: 'The certificate is renewed automatically.' },
   failed: { tone: 'warning', label: 'Failed', text: 'The order is retried automatically.' },

@@ -22,14 +22,14 @@ export const CaPanel = ({ cas, fingerprint, isRotating, nowMs }: CaPanelProps) =
   <Panel title="Cluster CA">
     <div className="flex flex-col gap-4">
       {cas.length > 1 && !isRotating && (
-        <Notice tone="critical" title="The replicas have different cluster CAs">
+        <Notice tone="critical" title="The hosts have different cluster CAs">
           <p>
-            Replicas with different CAs do not trust each other. Copy ca/cluster-ca.crt and its private key from a voter
-            with the correct CA to the affected replicas, then restart them.
+            Hosts with different CAs do not trust each other. Copy ca/cluster-ca.crt and its private key from a voter
+            with the correct CA to the affected hosts, then restart quorated on them.
           </p>
         </Notice>
       )}
-      {cas.length === 0 && <p className="text-soft">No replica has reported the cluster CA.</p>}
+      {cas.length === 0 && <p className="text-soft">No host has reported the cluster CA.</p>}
       {cas.map(({ ca, heldBy }) => {
         const remainingMs = Date.parse(ca.notAfter) - nowMs;
         return (
@@ -67,7 +67,7 @@ export const CaPanel = ({ cas, fingerprint, isRotating, nowMs }: CaPanelProps) =
                 <Fact name="Expires">
                   <TimeText at={ca.notAfter} />
                 </Fact>
-                <Fact name="Replicas" wide>
+                <Fact name="Hosts" wide>
                   {formatList(heldBy)}
                 </Fact>
               </dl>

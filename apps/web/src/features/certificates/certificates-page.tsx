@@ -75,7 +75,7 @@ export const CertificatesPage = () => {
         ))}
       {unresponsiveReplicas.length > 0 && (
         <Notice tone="warning" role="status" title={`${formatList(unresponsiveReplicas)} did not respond`}>
-          <p>The list below includes only the replicas that responded. The dashboard retries every minute.</p>
+          <p>The list below includes only the hosts that responded. The dashboard retries every minute.</p>
         </Notice>
       )}
       <CaPanel
@@ -90,7 +90,7 @@ export const CertificatesPage = () => {
         <lazyRotationPanel.Component />
       </Suspense>
       <Panel
-        title="Replica certificates"
+        title="Host certificates"
         note={
           expiringSoon.length === 0
             ? `${formatPlural(certificates.length, 'certificate')}, none expiring soon`

@@ -25,16 +25,16 @@ export type CertificateUsage = { readonly name: string; readonly purpose: string
 
 /** The display name and the purpose for each value of a certificate's `use`. */
 export const CERTIFICATE_USAGES = {
-  'cluster-ca': { name: 'Cluster CA', purpose: 'Root CA for all replica certificates. Clients pin its fingerprint.' },
+  'cluster-ca': { name: 'Cluster CA', purpose: 'Root CA for all host certificates. Clients pin its fingerprint.' },
   'issuing-ca': {
     name: 'Issuing CA',
-    purpose: "Intermediate CA that signed this replica's certificates. It is rotated automatically every month.",
+    purpose: "Intermediate CA that signed this host's certificates. It is rotated automatically every month.",
   },
   peer: { name: 'Peer', purpose: 'Secures Raft traffic between etcd members.' },
-  replica: { name: 'Replica', purpose: 'Authenticates this replica to other replicas.' },
+  replica: { name: 'Host', purpose: 'Authenticates this host to other hosts.' },
   server: {
     name: 'Server',
-    purpose: 'Secures the replica listener, and the public listener unless a custom certificate is configured.',
+    purpose: 'Secures the cluster port, and the public listener unless a custom certificate is configured.',
   },
   'client-ca': {
     name: 'Client CA',
@@ -126,7 +126,7 @@ export const getExpiryAdvice = (
   if (certificate.use === 'cluster-ca')
     return tone === 'ok'
       ? 'The cluster CA is valid for ten years and is not renewed automatically. No action is required now.'
-      : 'Rotate the cluster CA now. When it expires, the replicas stop trusting each other and all certificates must be reissued.';
+      : 'Rotate the cluster CA now. When it expires, the hosts stop trusting each other and all certificates must be reissued.';
   if (certificate.use === 'acme') return 'The ACME certificate section of this page shows the state of the renewal.';
   if (certificate.use === 'uploaded') return 'Renew this certificate with its issuer, and upload the new one.';
   if (!certificate.isRenewed)
@@ -134,7 +134,7 @@ export const getExpiryAdvice = (
       ? 'Renew this certificate with its issuer. Quorate reloads the certificate file within a minute, without a restart.'
       : 'Replace the files set in listeners.public.cert_file and key_file with a new certificate and key. Quorate reloads them within a minute, without a restart.';
   if (remainingMs <= 0)
-    return 'Restart quorated on this replica to reissue expired certificates. If the replica does not reconnect, rejoin it with a join token.';
+    return 'Restart quorated on this host to reissue expired certificates. If the host does not reconnect, rejoin it with a join token.';
   if (tone === 'ok') {
     const untilMs =
       renewsAtMs({ from: certificate.notBefore, to: certificate.notAfter }) -
@@ -143,5 +143,5 @@ export const getExpiryAdvice = (
       ? `The certificate will be renewed in ${formatRemainingTime(untilMs)}. No restart is required.`
       : 'The certificate will be renewed within an hour. No restart is required.';
   }
-  return 'Automatic renewal is overdue. To reissue the certificate, restart quorated on this replica while another voter is running.';
+  return 'Automatic renewal is overdue. To reissue the certificate, restart quorated on this host while another voter is running.';
 };

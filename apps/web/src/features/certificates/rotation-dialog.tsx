@@ -42,7 +42,7 @@ export const RotationDialog = ({ target, fingerprint, replicas, onClose }: Rotat
         <Checkbox checked={shouldPause} onChange={setShouldPause}>
           <span className="font-medium">Pause after the first step</span>
           <span className="block text-soft">
-            This gives you time to add the new CA to clients that pin the old CA, before the replicas present new
+            This gives you time to add the new CA to clients that pin the old CA, before the hosts present new
             certificates. You must resume the rotation manually.
           </span>
         </Checkbox>
@@ -55,10 +55,10 @@ const CaRotationEffects = ({ replicas }: Pick<RotationDialogProps, 'replicas'>) 
   <ul className="flex list-disc flex-col gap-1 pl-5">
     <li>
       {replicas >= 3
-        ? 'Each replica restarts twice, one replica at a time. The cluster remains available.'
-        : 'Each replica restarts twice. With fewer than three replicas, writes are unavailable for a few seconds during each restart.'}
+        ? 'Quorate restarts twice on each host, one host at a time. The cluster remains available.'
+        : 'Quorate restarts twice on each host. With fewer than three hosts, writes are unavailable for a few seconds during each restart.'}
     </li>
-    <li>No replicas can join until the rotation is complete.</li>
+    <li>No hosts can join until the rotation is complete.</li>
     <li>
       After the rotation, invitations and clients that pin the old CA need the new fingerprint. Browsers need the new CA
       certificate.
@@ -69,7 +69,7 @@ const CaRotationEffects = ({ replicas }: Pick<RotationDialogProps, 'replicas'>) 
 
 const KeyRotationEffects = () => (
   <ul className="flex list-disc flex-col gap-1 pl-5">
-    <li>The rotation does not restart any replicas, and users stay signed in.</li>
+    <li>The rotation does not restart Quorate, and users stay signed in.</li>
     <li>The voters keep the old key to decrypt older backups.</li>
     <li>Create a new recovery kit when the rotation is complete.</li>
   </ul>

@@ -46,7 +46,7 @@ export const UploadCertificateDialog = ({ onClose }: DialogProps) => {
     <FormDialog
       form={form}
       title="Upload certificate"
-      description="All replicas present this certificate for its DNS names. It replaces an earlier upload."
+      description="All hosts present this certificate for its DNS names. It replaces an earlier upload."
       verb="Upload"
       rule="admin"
       mutation={mutation}
@@ -93,7 +93,7 @@ export const DeleteCertificateDialog = ({ onClose }: DialogProps) => (
     errorTitle="Failed to delete the certificate"
     onClose={onClose}
   >
-    <p>The replicas immediately use their default certificates again, which browsers and API clients may not trust.</p>
+    <p>The hosts immediately use their default certificates again, which browsers and API clients may not trust.</p>
   </ConfirmDialog>
 );
 

@@ -38,12 +38,14 @@ export const EventsPanel = () => {
         <ol aria-label="Recent events" className="divide-y divide-line">
           {events.map((event) => (
             <li key={event.id}>
-<LogLine item={toEventItem(event)} onChange={({ subject }) => navigate(`/events?subject=${encodeURIComponent(subject ?? '')}`)} />
-</li>
+              <LogLine
+                item={toEventItem(event)}
+                onChange={({ subject }) => navigate(`/events?subject=${encodeURIComponent(subject ?? '')}`)}
+              />
+            </li>
           ))}
         </ol>
       </ListState>
     </Panel>
   );
 };
-

@@ -139,8 +139,8 @@ export const FilesPanel = () => {
         empty={
           <Empty icon={File} title={search === '' ? 'No files' : `No files match “${search}”`}>
             <p className="max-w-prose">
-              Upload a file here or with <code className="font-mono text-xs">quorate file put</code>. Every replica
-              stores a copy and serves it for download.
+              Upload a file here or with <code className="font-mono text-xs">quorate file put</code>. Every host stores
+              a copy and serves it for download.
             </p>
           </Empty>
         }
@@ -183,7 +183,7 @@ const FileActions = ({ file: { name, copies }, disabledReason, onDownload, onDel
       size="small"
       variant="quiet"
       aria-label={`Download ${name}`}
-      disabledReason={copies === 0 ? 'No reachable replica has a complete copy of this file.' : null}
+      disabledReason={copies === 0 ? 'No reachable host has a complete copy of this file.' : null}
       onClick={onDownload}
     >
       Download
@@ -209,8 +209,8 @@ const DeleteFileDialog = ({ file: { name, sha256 }, onClose }: DeleteProps) => {
       onClose={onClose}
     >
       <p>
-        The file will be permanently deleted from every replica. Cluster backups do not include file contents, so a
-        restore cannot recover it.
+        The file will be permanently deleted from every host. Cluster backups do not include file contents, so a restore
+        cannot recover it.
       </p>
     </ConfirmDialog>
   );

@@ -66,7 +66,7 @@ export const outcomeStyles = {
   succeeded: { tone: 'ok', label: 'succeeded' },
   failed: { tone: 'critical', label: 'failed' },
   cancelled: { tone: 'neutral', label: 'was canceled' },
-  released: { tone: 'neutral', label: 'was released because its replica stopped (not counted as an attempt)' },
+  released: { tone: 'neutral', label: 'was released because its host stopped (not counted as an attempt)' },
   'worker-lost': { tone: 'warning', label: 'was lost because its worker crashed or disconnected' },
 } as const satisfies Record<JobAttempt['outcome'], { readonly tone: string; readonly label: string }>;
 

@@ -66,7 +66,7 @@ export const planAction = (
     consequences: [
       ...(isQuarantined
         ? [
-            'The job was quarantined because it may have crashed its worker process. It could cause another crash on any replica.',
+            'The job was quarantined because it may have crashed its worker process. It could cause another crash on any host.',
           ]
         : []),
       job.phase === 'retrying'

@@ -34,7 +34,7 @@ export const JobFacts = ({ job }: { readonly job: Job }) => (
         <TimeText at={job.endedAt} />
       </Fact>
     )}
-    {job.replica !== null && <Fact name="Pinned to replica">{job.replica}</Fact>}
+    {job.replica !== null && <Fact name="Pinned to host">{job.replica}</Fact>}
     {job.uniqueKey !== null && (
       <Fact name="Unique key" wide>
         <code className="font-mono text-xs wrap-anywhere">{job.uniqueKey}</code>

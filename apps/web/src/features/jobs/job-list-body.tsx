@@ -99,12 +99,12 @@ const FirstJob = ({
     <Empty icon={Inbox} title="No jobs yet">
       <p className="max-w-prose">
         A job is a background task, such as a webhook call, a command or a task for an external worker. Each job is
-        replicated to a majority of the voters before it is accepted. It runs on any available replica and fails over if
-        that replica goes down.
+        replicated to a majority of the voters before it is accepted. It runs on any available host and fails over if
+        that host goes down.
       </p>
     </Empty>
     <div className="grid grid-cols-1 gap-4 xl:grid-cols-2">
-      <CopyBlock label="CLI example" hint="run on a replica; no token required" text={cliCommand} />
+      <CopyBlock label="CLI example" hint="run on a host; no token required" text={cliCommand} />
       <CopyBlock
         label="REST API example"
         hint="requires an API token with the operator role"

@@ -101,7 +101,7 @@ export const describeConcurrencyLimits = ({ cluster, replica }: Queue['concurren
   if (cluster === null && replica === null) return 'No concurrency limit';
   const parts = [
     ...(cluster === null ? [] : [`${formatCount(cluster)} cluster-wide`]),
-    ...(replica === null ? [] : [`${formatCount(replica)} per replica`]),
+    ...(replica === null ? [] : [`${formatCount(replica)} per host`]),
   ];
   return `Concurrency limit: ${parts.join(', ')}`;
 };

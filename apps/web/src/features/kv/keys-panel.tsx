@@ -124,7 +124,7 @@ export const KeysPanel = () => {
             <Empty icon={Braces} title={prefix === '' ? 'No keys' : `No keys start with ${prefix}`}>
               <p className="max-w-prose">
                 Create a key here or with <code className="font-mono text-xs">quorate kv put</code>. Clients can read
-                keys from any replica and watch them for changes.
+                keys from any host and watch them for changes.
               </p>
             </Empty>
           )

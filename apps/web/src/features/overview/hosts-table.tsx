@@ -61,7 +61,12 @@ export const HostsTable = () => {
       <PageLink href="/control-plane" className={SMALL_LINK_CLASSES}>
         Control plane
       </PageLink>
-      <Button size="small" icon={Plus} disabledReason={disabledReasonFor('admission')} onClick={() => navigate('/add-host')}>
+      <Button
+        size="small"
+        icon={Plus}
+        disabledReason={disabledReasonFor('admission')}
+        onClick={() => navigate('/add-host')}
+      >
         Add host
       </Button>
     </>
@@ -87,7 +92,10 @@ export const HostsTable = () => {
           { header: 'Status', cell: (host) => <HostStatus host={host} /> },
           { header: 'Role', truncate: 'narrow', cell: ({ member }) => describeRole(member) },
           { header: 'CPU', cell: (row) => <LoadMeter label={`CPU of ${row.name}`} percent={row.cpuPercent} /> },
-          { header: 'Memory', cell: (row) => <LoadMeter label={`Memory of ${row.name}`} percent={row.memoryPercent} /> },
+          {
+            header: 'Memory',
+            cell: (row) => <LoadMeter label={`Memory of ${row.name}`} percent={row.memoryPercent} />,
+          },
           {
             header: project === null ? 'If this host fails' : `If this host fails (VMs of ${project})`,
             cell: ({ failure }) => (failure ? <Effects host={failure} /> : <span className="text-faint">Unknown</span>),

@@ -79,11 +79,11 @@ const explainTolerance = (quorum: QuorumReport): string => {
   if (!quorum.hasQuorum)
     return 'Too few voters are reachable to accept writes. Reads may return stale data. No data is lost as long as the disks are intact.';
   if (voters === 1)
-    return 'There is only one copy of the cluster state. With three replicas, the cluster tolerates the failure of any one replica.';
+    return 'There is only one copy of the cluster state. With three hosts, the cluster tolerates the failure of any one host.';
   const missing = voters - reachable;
   if (missing > 0)
     return `${formatPlural(missing, 'voter')} ${missing === 1 ? 'is' : 'are'} unreachable. With all voters up, the cluster tolerates ${formatPlural(toleranceNominal, 'failure')}.`;
   if (toleranceNow < toleranceNominal) return 'Two voters cannot reach each other.';
-  if (toleranceNow === 0) return 'Every voter is required for quorum. Add a third replica to tolerate one failure.';
+  if (toleranceNow === 0) return 'Every voter is required for quorum. Add a third host to tolerate one failure.';
   return 'The cluster accepts writes as long as a majority of voters can reach each other.';
 };

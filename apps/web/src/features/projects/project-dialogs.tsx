@@ -134,7 +134,7 @@ export const ProjectDialog = ({ project, onClose }: ProjectDialogProps) => {
           name="spec.publishedPorts"
           label="Published ports"
           placeholder="None"
-          hint="Node ports for port forwarding and load balancers, such as 443, 22000-22099."
+          hint="Host ports for port forwarding and load balancers, such as 443, 22000-22099."
           mono
         />
         <FormText

@@ -91,7 +91,7 @@ export const SchedulesPanel = () => {
               <Empty icon={CalendarClock} title="No schedules yet">
                 <p className="max-w-prose">
                   A schedule creates recurring jobs from a cron expression or at a fixed interval. Exactly one job is
-                  created at each scheduled time, even if a replica is down.
+                  created at each scheduled time, even if a host is down.
                 </p>
               </Empty>
             )

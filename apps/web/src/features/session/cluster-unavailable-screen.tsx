@@ -21,7 +21,7 @@ export const ClusterUnavailableScreen = ({ failure, serving }: ClusterUnavailabl
   return (
     <GateScreen
       title={isUnreachable ? 'No host is responding' : 'The cluster is not ready'}
-      description="The dashboard was loaded from your browser's cache. It reconnects automatically as soon as a replica responds."
+      description="The dashboard was loaded from your browser's cache. It reconnects automatically as soon as a host responds."
     >
       <div role="status" className="flex flex-col gap-4 rounded-xl border border-line bg-surface p-5 shadow-panel">
         {!isUnreachable && <p>{failure.message}</p>}

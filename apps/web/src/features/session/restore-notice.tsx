@@ -15,7 +15,7 @@ export const RestoreNotice = ({ marker }: { readonly marker: RestoreMarker }) =>
     <p className="wrap-anywhere">
       The operation continues in the background. Sign in with your current password. Your account must also exist in{' '}
       {marker.name === null ? 'the data from before the restore' : `the backup ${marker.name}`}. Sign-in completes as
-      soon as the replicas have restarted, and the dashboard then shows the result.
+      soon as Quorate has restarted, and the dashboard then shows the result.
     </p>
   </Notice>
 );

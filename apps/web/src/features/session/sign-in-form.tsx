@@ -198,8 +198,8 @@ const SignInAlternatives = ({ onUseToken }: Pick<SignInFormProps, 'onUseToken'>)
     <button type="button" onClick={onUseToken} className="font-medium text-accent underline underline-offset-4">
       Use an API token
     </button>{' '}
-    instead. If you forgot your password, ask an administrator to reset it, or run this command as root on a replica:{' '}
-    <code className="font-mono">quorated user reset-password</code>.{' '}
+    instead. If you forgot your password, ask an administrator to reset it, or run this command as root on a control
+    plane host: <code className="font-mono">quorated user reset-password</code>.{' '}
     <DocumentLink to="guides/authentication#troubleshoot-sign-in-problems">Learn more</DocumentLink>
   </p>
 );
@@ -210,7 +210,7 @@ const SignInFailure = ({ failure }: { readonly failure: ApiFailure }) => (
     errorTitle={failure.code === 'SIGN_IN_LOCKED' ? 'Sign-in is temporarily locked' : 'Failed to sign in'}
     hint={
       failure.code === 'NO_QUORUM'
-        ? 'Signing in with a password requires quorum. Start the replicas that are down, or use an API token. If the replicas are permanently lost, run "sudo quorate cluster recover status" on this host.'
+        ? 'Signing in with a password requires quorum. Start the hosts that are down, or use an API token. If the hosts are permanently lost, run "sudo quorate cluster recover status" on this host.'
         : null
     }
   />

@@ -47,13 +47,17 @@ const SectionList = ({ data, onEdit }: SectionListProps) => {
   const disabledReason = useRuleDisabledReason('admin', null);
   const notes = listSettingsNotes(data);
   return (
-    <Panel title="Cluster settings" note={
+    <Panel
+      title="Cluster settings"
+      note={
         data.setAt !== null && (
           <>
             Last changed by {data.setBy} <RelativeTime at={data.setAt} />
           </>
         )
-      } flush>
+      }
+      flush
+    >
       {notes.length > 0 && (
         <div className="border-b border-line p-4">
           <Notice tone="warning" title="Some settings are not in effect everywhere">
@@ -68,7 +72,11 @@ const SectionList = ({ data, onEdit }: SectionListProps) => {
         const isOff = settings.every(({ value, overrides }) => value === null && overrides.length === 0);
         const isGroup = SETTING_GROUPS.some((group) => keys[0].startsWith(`${group}.`));
         return (
-          <section key={title} aria-label={title} className="flex flex-col gap-1 border-line px-4 py-2 not-last:border-b">
+          <section
+            key={title}
+            aria-label={title}
+            className="flex flex-col gap-1 border-line px-4 py-2 not-last:border-b"
+          >
             <div className="flex items-center justify-between gap-4">
               <h3 className="text-sm font-semibold">{title}</h3>
               <Button

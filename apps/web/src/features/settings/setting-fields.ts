@@ -38,7 +38,10 @@ const FIELDS: Readonly<Record<SettingKey, SettingField>> = {
   },
   'access.oidc.issuer': { label: 'Issuer URL' },
   'access.oidc.client_id': { label: 'Client ID' },
-  'access.oidc.client_secret': { label: 'Client secret', help: 'Without a secret, Quorate is a public client with PKCE.' },
+  'access.oidc.client_secret': {
+    label: 'Client secret',
+    help: 'Without a secret, Quorate is a public client with PKCE.',
+  },
   'access.oidc.label': { label: 'Button label' },
   'access.oidc.scopes': { label: 'Scopes' },
   'access.oidc.role_claim': { label: 'Role claim' },
@@ -56,7 +59,12 @@ const FIELDS: Readonly<Record<SettingKey, SettingField>> = {
   },
   'vms.quota_count': { label: 'Number of VMs', unit: 'VMs', isLimit: true },
   'vms.quota_cpus': { label: 'Total vCPUs', unit: 'vCPUs', isLimit: true },
-  'vms.quota_memory_bytes': { label: 'Total memory', unit: 'size', isLimit: true, help: 'The memory of all VMs. 0 means no limit.' },
+  'vms.quota_memory_bytes': {
+    label: 'Total memory',
+    unit: 'size',
+    isLimit: true,
+    help: 'The memory of all VMs. 0 means no limit.',
+  },
   'vms.quota_disk_bytes': {
     label: 'Total disk space',
     unit: 'size',

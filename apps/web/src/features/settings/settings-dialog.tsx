@@ -73,7 +73,10 @@ export const SettingsDialog = ({
   const { title, settings } = section;
   const defaultValues: Draft = {
     isEnabled: true,
-    fields: settings.map(({ key, value, isSecret }) => ({ text: isSecret ? '' : toFieldText(key, value), isRemoved: false })),
+    fields: settings.map(({ key, value, isSecret }) => ({
+      text: isSecret ? '' : toFieldText(key, value),
+      isRemoved: false,
+    })),
   };
   const { form, control, values } = useApiForm({
     schema: UpdateSettingsInputSchema,
@@ -135,14 +138,23 @@ const SettingField = ({ control, setting, index }: SettingFieldProps) => {
       value: choice,
       label: formatSetting(key, choice),
     }));
-    const unset = { value: '', label: defaultValue === null ? 'Not set' : `Default (${formatSetting(key, defaultValue)})` };
+    const unset = {
+      value: '',
+      label: defaultValue === null ? 'Not set' : `Default (${formatSetting(key, defaultValue)})`,
+    };
     return <FormSelect {...field} options={[unset, ...options]} />;
   }
   if (type === 'map' || key === 'access.oidc.ca_certificate')
     return <FormTextArea {...field} rows={3} spellCheck={false} placeholder={EXAMPLES[key]} />;
   if (!isSecret)
     return (
-      <FormText {...field} mono autoComplete="off" spellCheck={false} placeholder={toFieldText(key, defaultValue) || EXAMPLES[key]} />
+      <FormText
+        {...field}
+        mono
+        autoComplete="off"
+        spellCheck={false}
+        placeholder={toFieldText(key, defaultValue) || EXAMPLES[key]}
+      />
     );
   return (
     <>

@@ -145,7 +145,7 @@ export type GenerationCaller = {
 
 /** Says what root can do after a node or a replica has presented a certificate of a newer generation. */
 export const describeNewerGenerationRemedy = (): string =>
-  'To keep the newer cluster, run "quorated join --invite qri_… --force" on each replica of this cluster. If the newer cluster is permanently gone, stop quorated on one replica, run "quorated recover dismiss" as root, start quorated, and repeat the revocations.';
+  'To keep the newer cluster, run "quorated join --invite qri_… --force" on each control plane host of this cluster. If the newer cluster is permanently gone, stop quorated on one host, run "quorated recover dismiss" as root, start quorated, and repeat the revocations.';
 
 /**
  * Warns of disarmed hosts that restored or recovered data does not know. Every confirmation of an operation that can lose

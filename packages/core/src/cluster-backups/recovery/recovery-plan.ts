@@ -127,9 +127,9 @@ const findBlockers = (
         {
           id: 'log',
           verdict: 'warn' as const,
-          detail: `${mostRecent.memberName} has a more recent Raft log (term ${mostRecent.lastTerm}, index ${mostRecent.lastIndex}) than this replica (term ${facts.local.lastTerm}, index ${facts.local.lastIndex})`,
+          detail: `${mostRecent.memberName} has a more recent Raft log (term ${mostRecent.lastTerm}, index ${mostRecent.lastIndex}) than this host (term ${facts.local.lastTerm}, index ${facts.local.lastIndex})`,
           fix: facts.local.members.some(({ name, role }) => name === mostRecent.memberName && role !== 'voter')
-            ? `That replica is not a voter, so the cluster cannot be recovered from it. Writes that exist only on that replica will be lost.`
+            ? `That host is not a voter, so the cluster cannot be recovered from it. Writes that exist only on that host will be lost.`
             : `Run the recovery on ${mostRecent.memberName} instead.`,
         },
       ]

@@ -22,11 +22,11 @@ export const describeChangeCounts = ({ counts, newerState }: ChangeSummary): str
 };
 
 const CHECK_ADVICE =
-  'Check the users, project members, tokens, passkeys, SSH keys and nodes, and revoke again what must not have access. Then check the project limits, network rules, schedules, alert channels and settings.';
+  'Check the users, project members, tokens, passkeys, SSH keys and hosts, and revoke again what must not have access. Then check the project limits, network rules, schedules, alert channels and settings.';
 const NEWER_STATE_WARNINGS = {
   known: [],
   partial: [
-    'The newest known state comes from one replica, which may have missed the latest writes. Revocations and rules that this replica did not receive are unknown, and are not listed.',
+    'The newest known state comes from one host, which may have missed the latest writes. Revocations and rules that this host did not receive are unknown, and are not listed.',
     CHECK_ADVICE,
   ],
   lost: [
@@ -41,7 +41,7 @@ export const listReviewWarnings = ({ newerState, hasAdministrator }: ChangeSumma
   ...(hasAdministrator
     ? []
     : [
-        'The restore leaves no enabled administrator. To create one, run "quorated init --user NAME" as root on any replica.',
+        'The restore leaves no enabled administrator. To create one, run "quorated init --user NAME" as root on any host.',
       ]),
 ];
 
@@ -56,7 +56,7 @@ export const describeReviewState = ({ state, acceptedBy, isOnHold, awaitedNodes 
   if (awaitedNodes.length === 0) return `The cluster is on hold. ${acceptance}`;
   const omitted = awaitedNodes.length - MAX_NAMED_NODES;
   const names = `${awaitedNodes.slice(0, MAX_NAMED_NODES).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`;
-  return `The cluster is on hold. ${acceptance} These nodes have not reported their VMs: ${names}. Reconnect each node, or power it off and run "quorate host confirm-off NODE".`;
+  return `The cluster is on hold. ${acceptance} These hosts have not reported their VMs: ${names}. Reconnect each host, or power it off and run "quorate host confirm-off NODE".`;
 };
 
 /** Says what becomes of a record. */

@@ -22,7 +22,7 @@ describe('continuous backup', () => {
     expect(toContinuousStatus(RECORD, 140_000)).toMatchObject({
       lagMs: 41_000,
       isBehind: true,
-      problem: 'no replica is uploading changes',
+      problem: 'no host is uploading changes',
     });
     expect(toContinuousStatus({ ...RECORD, problem: 'denied' }, 104_000)).toMatchObject({
       lagMs: 5_000,

@@ -62,7 +62,7 @@ export const toContinuousStatus = (record: ContinuousRecord, nowMs: number): Con
     (base === null
       ? 'the object store does not contain a base backup yet'
       : isStale
-        ? 'no replica is uploading changes'
+        ? 'no host is uploading changes'
         : null);
   const lagMs = Math.round(problem === null ? record.lagMs : Math.abs(nowMs - (record.completeAtMs ?? record.sinceMs)));
   return { replica, place, base, lagMs, problem, isBehind: lagMs > MAX_HEALTHY_LAG_MS };

@@ -13,9 +13,7 @@ describe('advice for a full backup disk', () => {
 
   it('names the file and line when the configuration overrides the policy', () => {
     const advice = adviseOnFullDisk({ ...disk, setIn: { retention: '/etc/quorate/quorate.yaml:12' } });
-    expect(advice).toContain(
-      'set workers.backup.retention to 3 in /etc/quorate/quorate.yaml:12 and restart the replica',
-    );
+    expect(advice).toContain('set workers.backup.retention to 3 in /etc/quorate/quorate.yaml:12 and restart quorated');
     expect(advice).not.toContain('policy set');
   });
 

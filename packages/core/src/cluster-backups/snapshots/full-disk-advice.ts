@@ -56,7 +56,7 @@ const formatSettingSteps = (values: Readonly<Record<string, string | number>>, s
     .map(([key, value]) => `workers.backup.${key} to ${value} in ${setIn[key]}`);
   const steps = [
     ...(flags.length === 0 ? [] : [`run "quorate cluster backup policy set ${flags.join(' ')}"`]),
-    ...(edits.length === 0 ? [] : [`set ${edits.join(' and ')} and restart the replica`]),
+    ...(edits.length === 0 ? [] : [`set ${edits.join(' and ')} and restart quorated`]),
   ];
   return steps.join(', then ');
 };

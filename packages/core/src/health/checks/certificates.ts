@@ -18,8 +18,8 @@ const TLS_FILES_REMEDY =
 const ORDER_REMEDY =
   'Check the DNS records, and either port 80 or the credentials of the DNS provider. Quorate retries automatically. To retry now, select Renew now on the Certificates page, or run "quorate cluster certificate acme --renew".';
 const KEY_USES = {
-  'CA key': 'The replica cannot accept joins or renew its own certificates.',
-  'cluster key': 'The replica cannot encrypt or decrypt stored secrets, so signing in through it may fail.',
+  'CA key': 'The host cannot accept joins or renew its own certificates.',
+  'cluster key': 'The host cannot encrypt or decrypt stored secrets, so signing in through it may fail.',
 };
 
 export const certificateChecks = {
@@ -49,8 +49,8 @@ export const certificateChecks = {
         severity: isValid && leftMs > 30 * DAY_MS ? 'warning' : 'critical',
         title,
         impact: isValid
-          ? 'When the CA expires, all cluster certificates will become invalid, and the replicas will be unable to connect to each other.'
-          : 'Replicas cannot open new connections to each other, and no replica can join. Existing connections keep working.',
+          ? 'When the CA expires, all cluster certificates will become invalid, and the hosts will be unable to connect to each other.'
+          : 'Hosts cannot open new connections to each other, and no host can join. Existing connections keep working.',
         evidence: `valid from ${formatTime(notBefore)} to ${formatTime(notAfter)}`,
         remedy: `${isValid ? 'Rotate' : 'Check the clock of each host with "date -u". If the clocks are correct, rotate'} the CA with "quorate cluster rotate --ca". The rotation takes a few minutes and causes no downtime.`,
       };
@@ -79,11 +79,11 @@ export const certificateChecks = {
       severity: leftMs < CERTIFICATE_CRITICAL_MS ? 'critical' : 'warning',
       title: leftMs <= 0 ? `A certificate of ${name} has expired.` : `A certificate of ${name} expires soon.`,
       impact: isRenewed
-        ? 'The other replicas reject new connections that use an expired certificate. Existing connections keep working.'
-        : 'Browsers and API clients cannot connect to the public listener of this replica while its certificate is expired.',
+        ? 'The other hosts reject new connections that use an expired certificate. Existing connections keep working.'
+        : 'Browsers and API clients cannot connect to the public listener of this host while its certificate is expired.',
       evidence: `${file ?? 'the certificate'} is valid until ${formatTime(notAfter)}${leftMs > 0 ? ` (${pluralize(Math.floor(leftMs / DAY_MS), 'day')} left)` : ''}`,
       remedy: isRenewed
-        ? 'Quorate retries the renewal every hour and whenever the system clock changes. No restart is needed. If the problem persists, check that this replica has the CA key, and search its log for certificate renewal errors.'
+        ? 'Quorate retries the renewal every hour and whenever the system clock changes. No restart is needed. If the problem persists, check that this host has the CA key, and search its log for certificate renewal errors.'
         : 'Replace the files set in listeners.public.cert_file and key_file with a new certificate and key. They are reloaded within a minute, without a restart.',
       subject: name,
       ...(file === null && {
@@ -104,7 +104,9 @@ export const certificateChecks = {
     button: { label: 'View certificates', href: '/certificates' },
     example: {
       name: 'quorate-1',
-      problems: [{ message: 'certbot is not installed', hint: 'Run "apt install certbot" on every replica.' }],
+      problems: [
+        { message: 'certbot is not installed', hint: 'Run "apt install certbot" on every control plane host.' },
+      ],
       isExpiring: false,
     },
     find: (view) => {
@@ -147,7 +149,7 @@ export const certificateChecks = {
       title: `Voter ${name} does not have the ${keys.join(' and the ')}.`,
       impact: keys.map((key) => KEY_USES[key]).join(' '),
       evidence: `not downloaded from another voter yet: ${keys.join(', ')}`,
-      remedy: `The replica retries the download automatically while other voters are up. If the problem persists, check that it can reach their replica port (8443).${keys.includes('cluster key') ? ' Alternatively, copy cluster.key from the recovery kit to the directory of the CA key and restart the replica.' : ''}`,
+      remedy: `The host retries the download automatically while other voters are up. If the problem persists, check that it can reach their cluster port (8443).${keys.includes('cluster key') ? ' Alternatively, copy cluster.key from the recovery kit to the directory of the CA key and restart quorated.' : ''}`,
       subject: name,
     }),
   }),
@@ -167,14 +169,14 @@ export const certificateChecks = {
       caRotation ? [{ ...caRotation, sinceMs: Math.max(0, nowMs - caRotation.phaseAtMs) }] : [],
     describe: ({ phase, now, isHeld, sinceMs }) => ({
       severity: sinceMs > (isHeld ? ROTATION_PAUSED_MS : ROTATION_SLOW_MS) ? 'warning' : 'info',
-      title: isHeld ? 'The CA rotation is paused while the replicas trust both CAs.' : 'A CA rotation is in progress.',
+      title: isHeld ? 'The CA rotation is paused while the hosts trust both CAs.' : 'A CA rotation is in progress.',
       impact: isHeld
-        ? 'The pause gives you time to install the new CA on clients. The rotation must be resumed manually, and no replica can join until it finishes.'
-        : 'The replicas restart one at a time, and no replica can join until the rotation finishes. The rotation continues automatically after an outage.',
+        ? 'The pause gives you time to install the new CA on clients. The rotation must be resumed manually, and no host can join until it finishes.'
+        : 'Quorate restarts on one host at a time, and no host can join until the rotation finishes. The rotation continues automatically after an outage.',
       evidence: `in phase ${phase} for ${formatCoarseDuration(sinceMs)}${now === null ? '' : `: ${now}`}`,
       remedy: isHeld
         ? 'Install both CAs on your clients (see "quorate cluster certificate show --ca"), then run "quorate task resume ca.rotate".'
-        : 'Run "quorate task show ca.rotate". If the rotation is waiting for a replica, start that replica. If the replica is permanently gone, remove it with "quorate cluster member remove".',
+        : 'Run "quorate task show ca.rotate". If the rotation is waiting for a host, start that host. If the host is permanently gone, remove it with "quorate cluster member remove".',
     }),
   }),
 };

@@ -45,7 +45,7 @@ export const clusterBackupChecks = {
       severity: 'warning',
       title: `Cluster backup ${name} on ${replica} is corrupt.`,
       impact: hasOther
-        ? 'This copy failed a test restore. Another replica has a verified copy.'
+        ? 'This copy failed a test restore. Another host has a verified copy.'
         : 'This copy failed a test restore, and no other copy has been verified.',
       evidence: `the check "${check}" failed: ${detail}`,
       remedy:
@@ -80,10 +80,10 @@ export const clusterBackupChecks = {
     describe: ({ age, gone }) => ({
       severity: 'warning',
       title: `No ${age?.ageMs === null ? '' : 'recent '}verified cluster backup is available.`,
-      impact: 'If all replicas fail, any change that is not in a verified backup may be lost.',
+      impact: 'If all control plane hosts fail, any change that is not in a verified backup may be lost.',
       evidence:
         age === null
-          ? `the latest verified backups are stored only on removed replicas: ${formatList(gone)}`
+          ? `the latest verified backups are stored only on removed hosts: ${formatList(gone)}`
           : `${age.ageMs === null ? 'no backup has been verified' : `the latest verified backup is ${formatDuration(floorToMinutes(age.ageMs))} old`}; the target age is ${formatDuration(age.targetAgeMs)}`,
       remedy:
         'Run "quorate cluster backup create". If the problem returns, check with "quorate cluster backup status" that backups pass verification, and with "quorate cluster backup policy show" that the interval is shorter than the target age.',
@@ -102,10 +102,10 @@ export const clusterBackupChecks = {
       severity: 'info',
       title: `The latest cluster backups are stored only on the data disk of ${name}.`,
       impact: 'If that disk fails, both the data and its backups will be lost.',
-      evidence: `no recent verified copy exists on another replica, on another disk or in an object store`,
+      evidence: `no recent verified copy exists on another host, on another disk or in an object store`,
       remedy: isAlone
-        ? 'Configure an object store or a directory on another disk, with "Edit policy" on the Cluster backups page or with "quorate cluster backup policy set --dir /mnt/backups". Alternatively, add a replica to store copies.'
-        : 'Enable copies on the other replicas with "quorate cluster backup policy set --copies yes". If copies are already enabled, run "quorate cluster backup status" to see why they fail.',
+        ? 'Configure an object store or a directory on another disk, with "Edit policy" on the Cluster backups page or with "quorate cluster backup policy set --dir /mnt/backups". Alternatively, add a host to store copies.'
+        : 'Enable copies on the other hosts with "quorate cluster backup policy set --copies yes". If copies are already enabled, run "quorate cluster backup status" to see why they fail.',
       subject: name,
     }),
   }),
@@ -180,7 +180,7 @@ export const clusterBackupChecks = {
           ? `Continuous backup to ${place} is lagging.`
           : `${name} cannot upload cluster backups to ${place}.`,
       impact:
-        'If all replicas fail now, the changes that have not been uploaded will be lost. Uploads are retried automatically.',
+        'If all control plane hosts fail now, the changes that have not been uploaded will be lost. Uploads are retried automatically.',
       evidence: reason,
       remedy: `${hint ?? 'Check the object store and the workers.backup.s3 settings.'} "quorate cluster backup policy show" shows where each setting is defined.`,
       subject: name,
@@ -206,7 +206,7 @@ export const clusterBackupChecks = {
             ? 'The S3 Object Locks of the backups were stopped or weakened.'
             : 'S3 Object Lock does not fully protect the backups.',
         impact:
-          "Anyone with the bucket's access key, or with root on a replica, can permanently delete a backup that has no lock, or whose lock has ended.",
+          "Anyone with the bucket's access key, or with root on a control plane host, can permanently delete a backup that has no lock, or whose lock has ended.",
         evidence: describeFirst(problems, ({ evidence }) => evidence),
         remedy: [...new Set(problems.map(({ remedy }) => remedy))].join(' '),
       };
@@ -250,20 +250,20 @@ const withAge = <T extends { readonly atMs: number }>(failure: T, nowMs: number)
 
 const listLockProblems = ({ missing, reduced, isBehind, lockedUntil, error }: LockFacts) => {
   const notExtended = {
-    evidence: `the locks are not being extended (${error ?? 'no replica has finished in time'}), and ${lockedUntil === null ? 'some objects may have no lock' : `the first ones end at ${formatTime(lockedUntil)}`}`,
+    evidence: `the locks are not being extended (${error ?? 'no host has finished in time'}), and ${lockedUntil === null ? 'some objects may have no lock' : `the first ones end at ${formatTime(lockedUntil)}`}`,
     remedy:
-      'Check that the replicas can reach the object store, and that the access key can read and set the retention of objects.',
+      'Check that the hosts can reach the object store, and that the access key can read and set the retention of objects.',
   };
   return [
     ...reduced.map(({ replica, place, mode, periodMs }) => ({
       evidence: `${replica} no longer uses ${mode} mode and a period of ${formatDuration(periodMs)} in ${place}`,
       remedy:
-        "An attacker may be waiting for the locks to end. Look for changes of the backup policy in the audit log, and check the bucket's default retention. If the change is intended, delete object-lock.json in the data directory of each replica.",
+        "An attacker may be waiting for the locks to end. Look for changes of the backup policy in the audit log, and check the bucket's default retention. If the change is intended, delete object-lock.json in the data directory of each control plane host.",
     })),
     ...missing.map(({ replica, reason }) => ({
       evidence: `${replica}: ${MISSING_LOCK_REASONS[reason]}`,
       remedy:
-        'Use a bucket with Object Lock, and set workers.backup.object_lock_period on each replica. To work without locks, set it to 0s.',
+        'Use a bucket with Object Lock, and set workers.backup.object_lock_period on each control plane host. To work without locks, set it to 0s.',
     })),
     ...(isBehind || error !== null ? [notExtended] : []),
   ];

@@ -32,18 +32,18 @@ export const configurationChecks = {
       if (address.state === 'moved')
         return {
           severity: 'critical',
-          title: `The IP address of ${name} has changed, and it cannot find the other replicas.`,
+          title: `The IP address of ${name} has changed, and it cannot find the other hosts.`,
           impact:
-            'The other replicas still use its old address, and their addresses may have changed too. No data is lost, so do not start a quorum recovery.',
+            'The other hosts still use its old address, and their addresses may have changed too. No data is lost, so do not start a quorum recovery.',
           evidence: `${name} moved from ${address.from} to ${address.to}; it is searching for ${formatList(others)} at the old addresses and in its own subnet`,
-          remedy: `Run "quorated address set ${others.map((other) => `${other}=ADDRESS`).join(' ')}" as root on this host. The replicas share the new addresses, so you need to run the command on only one host. Alternatively, give the hosts their old addresses again.`,
+          remedy: `Run "quorated address set ${others.map((other) => `${other}=ADDRESS`).join(' ')}" as root on this host. The hosts share the new addresses, so you need to run the command on only one host. Alternatively, give the hosts their old addresses again.`,
           subject: name,
         };
       if (address.state === 'refused')
         return {
           severity: 'warning',
           title: `The cluster rejected the new address of ${name}.`,
-          impact: 'The other replicas still use its old address. The update is retried automatically.',
+          impact: 'The other hosts still use its old address. The update is retried automatically.',
           evidence: `${address.url}: ${address.reason}`,
           remedy: 'If two hosts have the same IP address or the same etcd.peer_url, change one of them.',
           subject: name,
@@ -51,8 +51,8 @@ export const configurationChecks = {
       return {
         severity: others.length === 0 ? 'info' : 'critical',
         title: `${name} is waiting for an IP address.`,
-        impact: 'Other replicas cannot reach this replica until its host has an address. Its data is intact.',
-        evidence: `${address.formerUrl === null ? 'the replica has never had a routable address' : `the previous peer URL was ${address.formerUrl}`}; etcd.peer_url is auto`,
+        impact: 'Other hosts cannot reach this host until it has an address. Its data is intact.',
+        evidence: `${address.formerUrl === null ? 'the host has never had a routable address' : `the previous peer URL was ${address.formerUrl}`}; etcd.peer_url is auto`,
         remedy: 'Check the network configuration of the host with "ip address".',
         subject: name,
       };
@@ -65,9 +65,9 @@ export const configurationChecks = {
     describe: ({ name, reason }) => ({
       severity: 'warning',
       title: `${name} cannot manage the virtual IP.`,
-      impact: 'If no other replica can take over the virtual IP, clients that use it cannot reach the cluster.',
+      impact: 'If no other host can take over the virtual IP, clients that use it cannot reach the cluster.',
       evidence: reason,
-      remedy: `Compare virtual_ip.address, virtual_ip.interface and virtual_ip.script in the settings of ${name} with the output of "ip address" on that host. The replica retries automatically.`,
+      remedy: `Compare virtual_ip.address, virtual_ip.interface and virtual_ip.script in the settings of ${name} with the output of "ip address" on that host. The host retries automatically.`,
       subject: name,
     }),
   }),
@@ -83,12 +83,12 @@ export const configurationChecks = {
     find: ({ settings }) => settings?.SETTINGS_DIFFER ?? [],
     describe: ({ key, replicas }) => ({
       severity: 'info',
-      title: `The replicas disagree about the setting ${key}.`,
-      impact: 'The behavior of the cluster depends on which replica handles a request.',
+      title: `The hosts disagree about the setting ${key}.`,
+      impact: 'The behavior of the cluster depends on which host handles a request.',
       evidence: replicas
         .map(({ name, value, source }) => `${name}: ${value ?? 'not set'}${source === null ? '' : ` (${source})`}`)
         .join('; '),
-      remedy: `Store the value in the cluster, on the Settings page or with "quorate settings set". Then remove it from the configuration of ${formatList(replicas.flatMap(({ name, source }) => (source === null ? [] : [name])))}, and restart one replica at a time.`,
+      remedy: `Store the value in the cluster, on the Settings page or with "quorate settings set". Then remove it from the configuration of ${formatList(replicas.flatMap(({ name, source }) => (source === null ? [] : [name])))}, and restart quorated on one host at a time.`,
       subject: key,
     }),
   }),
@@ -102,7 +102,7 @@ export const configurationChecks = {
     describe: ({ name, problems }) => ({
       severity: 'warning',
       title: `${name} cannot apply a cluster setting.`,
-      impact: 'The replica runs without the setting, or with its last readable settings.',
+      impact: 'The host runs without the setting, or with its last readable settings.',
       evidence: problems.map(({ key, reason }) => `${key}: ${reason}`).join('; '),
       remedy: `Change the setting on the Settings page or with "quorate settings set", or correct the configuration of ${name}.`,
       subject: name,
@@ -150,8 +150,8 @@ export const configurationChecks = {
             severity: 'warning',
             title: `The clock of ${name} is ${formatOffset(offsetMs)} ${offsetMs > 0 ? 'ahead' : 'behind'}.`,
             impact: isOutvoted
-              ? 'Schedules, sessions and tokens use the time of the majority and are not affected. However, each host validates certificates with its own clock, so a large clock skew breaks TLS connections between replicas.'
-              : 'With only two clocks, Quorate cannot determine which one is correct. Schedules, sessions and tokens use the clock of the other replica, which may be the wrong one.',
+              ? 'Schedules, sessions and tokens use the time of the majority and are not affected. However, each host validates certificates with its own clock, so a large clock skew breaks TLS connections between hosts.'
+              : 'With only two clocks, Quorate cannot determine which one is correct. Schedules, sessions and tokens use the clock of the other host, which may be the wrong one.',
             evidence: `compared with ${others.length === 1 ? 'the clock' : 'the clocks'} of ${formatList(others)}`,
             remedy: `${isOutvoted ? '' : `Run "date" on ${name} and on ${formatList(others)} to find out which clock is wrong. `}Enable time synchronization on ${isOutvoted ? name : 'that host'} with "timedatectl set-ntp true", or run "chronyc makestep" if it uses chrony. No restart is needed.`,
             subject: name,

@@ -55,7 +55,7 @@ export const databaseChecks = {
       impact: 'When the database reaches its quota, the cluster will reject all writes.',
       evidence: `${formatBytes(sizeBytes)} of ${formatBytes(quotaBytes)} used (${Math.floor((100 * sizeBytes) / quotaBytes)}%)${fullInMs === null ? '' : `; full in ${formatCoarseDuration(fullInMs)} at the current growth rate`}`,
       remedy:
-        'Run "quorate cluster database --defrag" to see what uses the space and to reclaim unused space. If that is not enough, delete unneeded data, or raise etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
+        'Run "quorate cluster database --defrag" to see what uses the space and to reclaim unused space. If that is not enough, delete unneeded data, or raise etcd.quota_backend_bytes on every control plane host and restart quorateds one at a time.',
       subject: name,
     }),
   }),
@@ -104,7 +104,7 @@ export const databaseChecks = {
             : 'Backups fail when they cannot be written to the disk.',
         evidence: disk.isReadOnly ? `${path} is on a read-only file system` : `${path}: ${space}${inodes}${forecast}`,
         remedy: disk.isReadOnly
-          ? `Run "dmesg" on ${name} to check for disk errors, then remount the file system read-write. The replica recovers automatically.`
+          ? `Run "dmesg" on ${name} to check for disk errors, then remount the file system read-write. The host recovers automatically.`
           : `Free up disk space on ${name}, or enlarge the disk. ${use === 'data' ? 'etcd restarts automatically.' : 'To keep fewer backups, run "quorate cluster backup policy set --retention N". If workers.backup.retention is set in the configuration file, change it there.'}`,
         subject: name,
       };
@@ -128,16 +128,16 @@ export const databaseChecks = {
           impact:
             'The data hashes of the members differ, so etcd raised the CORRUPT alarm and rejects all writes. Reads still work, but may return corrupt data.',
           evidence: facts.message,
-          remedy: 'Identify the corrupt member, and run "quorate cluster member rebuild NAME" on another replica.',
+          remedy: 'Identify the corrupt member, and run "quorate cluster member rebuild NAME" on another host.',
         };
       const { name, revision, hash, majorityHash, majority } = facts;
       return {
         severity: 'critical',
         title: `The data on ${name} is corrupt, and its etcd was stopped.`,
         impact:
-          'The database of this replica differs from the majority, so etcd would have returned wrong values. The other replicas keep running, with failure tolerance reduced by one.',
+          'The database of this host differs from the majority, so etcd would have returned wrong values. The other hosts keep running, with failure tolerance reduced by one.',
         evidence: `at revision ${revision}, the hash is ${hash} on ${name} but ${majorityHash} on ${formatList(majority)}`,
-        remedy: `Check the disk and memory of the host. Then run "quorate cluster member rebuild ${name}" on another replica. The command removes the member, moves its data to the set-aside directory and joins it again.`,
+        remedy: `Check the disk and memory of the host. Then run "quorate cluster member rebuild ${name}" on another host. The command removes the member, moves its data to the set-aside directory and joins it again.`,
         subject: name,
       };
     },
@@ -158,7 +158,7 @@ export const databaseChecks = {
         .map(({ file, reason }) => `${file}: ${reason}`)
         .join('; '),
       remedy:
-        'Run "quorate file list" to see which replicas store the files. Free up disk space, start a replica that has a copy, or upload the files again. Do not remove any replica until this is resolved.',
+        'Run "quorate file list" to see which hosts store the files. Free up disk space, start a host that has a copy, or upload the files again. Do not remove any host until this is resolved.',
       subject: name,
     }),
   }),
@@ -172,7 +172,7 @@ export const databaseChecks = {
       impact: 'Quorate ignores these records. They were written by a different version or edited manually.',
       evidence: formatList(keys),
       remedy:
-        'Upgrade all replicas to the same version. If the problem persists, report it as a bug and include the listed keys.',
+        'Upgrade all control plane hosts to the same version. If the problem persists, report it as a bug and include the listed keys.',
     }),
   }),
 };

@@ -45,10 +45,10 @@ export const hostChecks = {
     find: (view) => findSilentNodes(view).filter(({ isHostDown }) => !isHostDown),
     describe: (host) => ({
       severity: host.vms.length > 0 ? 'critical' : 'warning',
-      title: `Node ${host.name} is not ready.`,
+      title: `Host ${host.name} is not ready.`,
       impact: describeImpact(host, 'may still be running, but cannot be managed'),
       evidence: describeEvidence(host),
-      remedy: `Run "journalctl -u quorate-agent" on ${host.name}, and check that the node can reach port 8443 on the replicas. If the host no longer runs VMs, run "quorate host remove ${host.name}".`,
+      remedy: `Run "journalctl -u quorate-agent" on ${host.name}, and check that the host can reach port 8443 on the control plane hosts. If the host no longer runs VMs, run "quorate host remove ${host.name}".`,
       subject: host.name,
     }),
   }),
@@ -59,7 +59,7 @@ export const hostChecks = {
     describe: (hosts) => ({
       severity: 'warning',
       title: `The maintenance, reboot or update of ${nameHosts(hosts)} has stopped.`,
-      impact: 'The host may be down or drained, and no other host can be changed until the operation has ended.',
+      impact: 'The host may be down or in maintenance, and no other host can be changed until the operation has ended.',
       evidence: describeFirst(hosts, ({ step, reason }) => `Failed while ${step}: ${reason}`),
       remedy:
         'Run "quorate task list" to find the operation. Fix the cause and run "quorate task resume ID", or run "quorate task cancel ID" to return the host to service.',
@@ -123,9 +123,9 @@ export const hostChecks = {
       describe: (mounts) => ({
         severity: 'warning',
         title: `An NFS storage pool is missing on ${nameHosts(mounts)}.`,
-        impact: "The pool's VMs cannot run on the node, or fail over to it. Quorate retries every minute.",
+        impact: "The pool's VMs cannot run on the host, or fail over to it. Quorate retries every minute.",
         evidence: describeFirst(mounts, ({ host, pool, source }) => `${host}: pool ${pool} (${source})`),
-        remedy: `Run "quorate storage create ${mounts[0]?.pool} --nfs ${mounts[0]?.source}" to retry and to see the reason. Check that the server exports the directory to the node.`,
+        remedy: `Run "quorate storage create ${mounts[0]?.pool} --nfs ${mounts[0]?.source}" to retry and to see the reason. Check that the server exports the directory to the host.`,
       }),
     },
   ),
@@ -165,7 +165,7 @@ export const hostChecks = {
       severity: 'warning',
       title: `The host service does not work on ${nameHosts(hosts)}.`,
       impact:
-        'Quorate cannot manage or monitor the operating system of the host. VMs and the replica are not affected.',
+        'Quorate cannot manage or monitor the operating system of the host. VMs and the control plane are not affected.',
       evidence: describeFirst(hosts, ({ host, reason }) => `${host}: ${reason}`),
       remedy: 'On the host, run "systemctl status quorate-host" and "journalctl -u quorate-host", and fix the cause.',
     }),
@@ -213,7 +213,7 @@ const describeImpact = ({ vms }: SilentHostFacts, fateWithoutHa: string): string
 };
 
 const describeEvidence = (host: SilentHostFacts): string => {
-  const since = host.since === null ? 'this replica started' : formatTime(host.since);
+  const since = host.since === null ? 'Quorate started on this host' : formatTime(host.since);
   const vms = formatList(listVms(host), MAX_VMS_IN_EVIDENCE);
   return `no response since ${since}${vms && `; VMs: ${vms}`}`;
 };

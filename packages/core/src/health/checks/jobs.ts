@@ -41,8 +41,8 @@ export const jobChecks = {
       ...(kind === undefined
         ? {
             title: `Jobs or schedules are pinned to ${replica}, which is not in the cluster.`,
-            impact: 'A job or schedule that is pinned to a replica cannot run on any other replica.',
-            remedy: `Assign the schedules to another replica with "quorate job schedule set NAME --replica …", and cancel the jobs (see "quorate job list --phase queued"). Alternatively, add a replica named ${replica}.`,
+            impact: 'A job or schedule that is pinned to a host cannot run on any other host.',
+            remedy: `Assign the schedules to another host with "quorate job schedule set NAME --replica …", and cancel the jobs (see "quorate job list --phase queued"). Alternatively, add a host named ${replica}.`,
             subject: replica,
           }
         : {
@@ -130,7 +130,7 @@ export const jobChecks = {
         evidence: isKeys
           ? `the records of ${budget.keyKind} keys ${use}`
           : `unfinished jobs ${use}; largest queue: ${budget.largestQueue}`,
-        remedy: `${isKeys ? 'Let the client library generate the keys, and reuse one client for many requests.' : 'Run "quorate job queue list". Add workers, resume paused queues, or cancel jobs.'} To raise the limit, increase etcd.quota_backend_bytes on every replica.`,
+        remedy: `${isKeys ? 'Let the client library generate the keys, and reuse one client for many requests.' : 'Run "quorate job queue list". Add workers, resume paused queues, or cancel jobs.'} To raise the limit, increase etcd.quota_backend_bytes on every control plane host.`,
         subject: isKeys ? 'idempotency-keys' : 'backlog',
       };
     },

@@ -17,7 +17,7 @@ type NodeProblem = { readonly node: string; readonly reason: string };
 
 const PATH_REMEDIES = {
   unreachable:
-    'Allow the UDP port in both directions, in the firewalls of the hosts and in any firewall between them. If other nodes cannot reach the address, set node.network.address.',
+    'Allow the UDP port in both directions, in the firewalls of the hosts and in any firewall between them. If other hosts cannot reach the address, set node.network.address.',
   'small-mtu':
     'Raise the MTU between the hosts to 1500 bytes, or allow IP fragments between them. Alternatively, move the VMs to a network with a smaller MTU ("quorate network create NAME --mtu 1280").',
 };
@@ -25,13 +25,13 @@ const PATH_REMEDIES = {
 export const networkChecks = {
   VM_FIREWALL_NOT_ENFORCED: definePublishedCheck<{ readonly vm: string; readonly reason: string }>({
     guide: 'guides/security-groups#nodes-that-cannot-enforce-rules',
-    example: [{ vm: 'db1', reason: "Node host-4 cannot enforce the VM's rules." }],
+    example: [{ vm: 'db1', reason: "Host host-4 cannot enforce the VM's rules." }],
     describe: (vms) => ({
       severity: 'warning',
       title: `The firewall rules of ${vms.length === 1 ? `VM ${vms[0]?.vm}` : `${vms.length} VMs`} are not enforced.`,
-      impact: 'The VM was already running when the rules began to apply to it, and its node cannot filter its traffic.',
+      impact: 'The VM was already running when the rules began to apply to it, and its host cannot filter its traffic.',
       evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${reason}`),
-      remedy: 'Restart the VM on a node that can enforce security groups, or stop the VM.',
+      remedy: 'Restart the VM on a host that can enforce security groups, or stop the VM.',
     }),
   }),
   NETWORK_PEER_UNREACHABLE: definePublishedCheck<FailedPath>({
@@ -42,11 +42,11 @@ export const networkChecks = {
       severity: 'warning',
       title: `Overlay traffic does not reach ${nameNodes(paths)}.`,
       impact:
-        'The nodes are running, but probes through their WireGuard tunnel get no response. VMs on these nodes cannot reach each other, or their connections hang when they send large packets.',
+        'The hosts are running, but probes through their WireGuard tunnel get no response. VMs on these hosts cannot reach each other, or their connections hang when they send large packets.',
       evidence: describeFirst(
         paths,
         ({ node, endpoint, from, result }) =>
-          `${result === 'small-mtu' ? 'large packets ' : ''}from ${from[0]}${from.length > 1 ? ` and ${pluralize(from.length - 1, 'other node')}` : ''} to ${node} (UDP ${endpoint})`,
+          `${result === 'small-mtu' ? 'large packets ' : ''}from ${from[0]}${from.length > 1 ? ` and ${pluralize(from.length - 1, 'other host')}` : ''} to ${node} (UDP ${endpoint})`,
       ),
       remedy: [...new Set(paths.map(({ result }) => PATH_REMEDIES[result]))].join(' '),
     }),
@@ -73,10 +73,10 @@ export const networkChecks = {
       severity: 'warning',
       title: `The network configuration is not applied on ${nameNodes(nodes)}.`,
       impact:
-        'VMs in the affected networks may fail to start, and changed rules may not be enforced. If the firewall rules of a network cannot be loaded, the node blocks its NICs.',
+        'VMs in the affected networks may fail to start, and changed rules may not be enforced. If the firewall rules of a network cannot be loaded, the host blocks its NICs.',
       evidence: describeReasons(nodes),
       remedy:
-        'On the node, run "systemctl status quorate-network" and "journalctl -u quorate-network", and fix the cause. If the unit is not installed, run "sudo quorated node enable". If only one network fails, undo the last change of its security groups, load balancers or port forwards. The node retries automatically.',
+        'On the host, run "systemctl status quorate-network" and "journalctl -u quorate-network", and fix the cause. If the unit is not installed, run "sudo quorated node enable". If only one network fails, undo the last change of its security groups, load balancers or port forwards. The host retries automatically.',
     }),
   }),
   NETWORK_FALLBACK: definePublishedCheck<{
@@ -91,14 +91,14 @@ export const networkChecks = {
       severity: 'info',
       title: `VM networking is limited on ${nameNodes(nodes)}.`,
       impact:
-        'With wireguard-go, traffic between nodes is slow and uses much CPU time. With user networking, VMs have only their forwarded ports and cannot reach other VMs or outside hosts.',
+        'With wireguard-go, traffic between hosts is slow and uses much CPU time. With user networking, VMs have only their forwarded ports and cannot reach other VMs or outside hosts.',
       evidence: describeFirst(
         nodes,
         ({ node, mode, missing }) =>
           `${node} uses ${mode === 'user' ? 'user networking' : mode}${missing.length > 0 ? ` (missing: ${missing.slice(0, 8).join(', ')})` : ''}`,
       ),
       remedy:
-        'Run "sudo quorated node enable" on the node, and use a kernel that has the wireguard module. To accept the limitation, set node.network.allow_fallback.',
+        'Run "sudo quorated node enable" on the host, and use a kernel that has the wireguard module. To accept the limitation, set node.network.allow_fallback.',
     }),
   }),
   NETWORK_RANGE_CONFLICT: definePublishedCheck<
@@ -133,7 +133,7 @@ export const networkChecks = {
           ? `VM ${vms[0]?.vm} must restart to join its overlay network.`
           : `${vms.length} VMs must restart to join their overlay networks.`,
       impact:
-        'A VM that was started before its node had overlay networks keeps its previous connection. The VM cannot reach the VMs in the overlay network, and security groups and load balancers do not apply to it.',
+        'A VM that was started before its host had overlay networks keeps its previous connection. The VM cannot reach the VMs in the overlay network, and security groups and load balancers do not apply to it.',
       evidence: describeFirst(vms, ({ vm, node }) => `${vm} on ${node}`),
       remedy:
         'Run "quorate vm reboot NAME" for each VM. A reboot from inside the guest is not enough. The VM keeps its addresses.',
@@ -145,7 +145,7 @@ export const networkChecks = {
     describe: (balancers) => ({
       severity: 'warning',
       title: `${balancers.length === 1 ? `Load balancer ${balancers[0]?.name} is` : `${balancers.length} load balancers are`} unhealthy.`,
-      impact: 'Connections fail if a load balancer has no healthy backend, or if a node cannot listen on its port.',
+      impact: 'Connections fail if a load balancer has no healthy backend, or if a host cannot listen on its port.',
       evidence: describeFirst(balancers, ({ name, reason }) => `${name}: ${shorten(reason)}`),
       remedy:
         'Run "quorate network load-balancer show NAME". Check that the backend VMs run, have matching labels and accept connections on the target port. If another process uses the published port, stop that process or publish a different port.',
@@ -174,7 +174,7 @@ export type NetworkFacts = Omit<
 
 const nameNodes = (items: readonly { readonly node: string }[]): string => {
   const { size } = new Set(items.map(({ node }) => node));
-  return size === 1 ? `node ${items[0]?.node}` : `${size} nodes`;
+  return size === 1 ? `host ${items[0]?.node}` : `${size} hosts`;
 };
 
 const describeReasons = (items: readonly NodeProblem[]): string =>

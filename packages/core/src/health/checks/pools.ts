@@ -13,15 +13,15 @@ export const poolChecks = {
     guide: 'guides/nfs-and-ceph#high-availability-on-nfs',
     button: BUTTONS.storage,
     example: [
-      { pool: 'nas', node: 'host-4', reason: "NFS 3 may accept a failed node's delayed writes after a failover" },
+      { pool: 'nas', node: 'host-4', reason: "NFS 3 may accept a failed host's delayed writes after a failover" },
     ],
     describe: (directories) => ({
       severity: 'critical',
       title: `${countPools(directories)} mounted with unsafe NFS settings.`,
       impact:
-        'These settings can corrupt VM disks. HA VMs in the pool cannot start on the affected nodes or fail over to them.',
+        'These settings can corrupt VM disks. HA VMs in the pool cannot start on the affected hosts or fail over to them.',
       evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
-      remedy: `Drain the node, unmount the export, and mount it with the options "${NFS_MOUNT_OPTIONS}". Leave the kernel parameter nfs.recover_lost_locks off.`,
+      remedy: `Put the host into maintenance, unmount the export, and mount it with the options "${NFS_MOUNT_OPTIONS}". Leave the kernel parameter nfs.recover_lost_locks off.`,
     }),
   }),
   /** `isFull` means that writes can fail at any moment. */
@@ -62,14 +62,14 @@ export const poolChecks = {
       severity: 'critical',
       title: `${countPools(directories)} unusable on ${pluralize(new Set(directories.map(({ node }) => node)).size, 'node')}.`,
       impact:
-        'A node cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused. Its HA VMs wait too, unless another node can use the pool and the pool is on Ceph, NFS 4.1 or NFS 4.2.',
+        'A host cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused. Its HA VMs wait too, unless another host can use the pool and the pool is on Ceph, NFS 4.1 or NFS 4.2.',
       evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
       remedy: [
         ...new Set(
           directories.map(({ storesFiles = true }) =>
             !storesFiles
-              ? 'Check that the node can reach Ceph over the storage network. For replicated storage, "quorate storage status" shows the cause.'
-              : "On the node, check that the pool's file system is mounted and responds, and that Quorate can access the directory.",
+              ? 'Check that the host can reach Ceph over the storage network. For replicated storage, "quorate storage status" shows the cause.'
+              : "On the host, check that the pool's file system is mounted and responds, and that Quorate can access the directory.",
           ),
         ),
         'The pool then becomes usable automatically.',
@@ -86,15 +86,15 @@ export const poolChecks = {
     example: [{ image: 'golden', canDownload: false, isCertain: true }],
     describe: (images) => ({
       severity: images.every(({ canDownload }) => canDownload) ? 'info' : 'warning',
-      title: `${images.length === 1 ? `Image ${images[0]?.image} has` : `${images.length} images have`} no copy on a reachable node.`,
+      title: `${images.length === 1 ? `Image ${images[0]?.image} has` : `${images.length} images have`} no copy on a reachable host.`,
       impact:
         'A VM cannot be created from an image without a copy, unless the same file can still be downloaded from its URL.',
       evidence: describeFirst(
         images,
-        ({ image, isCertain }) => `${image} (${isCertain ? 'no node has a copy' : 'some nodes did not respond'})`,
+        ({ image, isCertain }) => `${image} (${isCertain ? 'no host has a copy' : 'some hosts did not respond'})`,
       ),
       remedy:
-        'Start a node that has a copy, or download the image again with "quorate image copy". If all copies are lost, delete the image and create it again.',
+        'Start a host that has a copy, or download the image again with "quorate image copy". If all copies are lost, delete the image and create it again.',
     }),
   }),
 };

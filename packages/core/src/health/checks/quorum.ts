@@ -40,34 +40,34 @@ export const quorumChecks = {
         return {
           ...common,
           title: 'The cluster cannot accept writes because etcd is not responding.',
-          impact: 'This replica is the only voter, so every write needs its etcd process.',
+          impact: 'This host is the only voter, so every write needs its etcd process.',
           evidence: `quorated is running on ${formatList(down)}, but its etcd is not responding`,
           remedy: LOCAL_ETCD_REMEDY,
         };
       if (isolatedName !== undefined)
         return {
           ...common,
-          title: `${isolatedName} is isolated and has no quorum: it cannot reach the other replicas.`,
-          impact: 'This host has no quorum and cannot accept writes. The other replicas may still have a quorum.',
+          title: `${isolatedName} is isolated and has no quorum: it cannot reach the other hosts.`,
+          impact: 'This host has no quorum and cannot accept writes. The other hosts may still have a quorum.',
           evidence: `no response from ${formatList(down.filter((name) => name !== isolatedName))}`,
-          remedy: `Check the status on another replica. If that replica works, repair the network of ${isolatedName}. Otherwise, start the replicas that are down. Do not remove members or delete data directories.`,
+          remedy: `Check the status on another host. If that host works, repair the network of ${isolatedName}. Otherwise, start the hosts that are down. Do not remove members or delete data directories.`,
         };
       if (reachable >= needed)
         return {
           ...common,
           title: 'The cluster cannot accept writes because etcd has no leader.',
           impact:
-            'Enough voters are running, but the etcd member of this replica has been without a leader for more than ten seconds.',
+            'Enough voters are running, but the etcd member of this host has been without a leader for more than ten seconds.',
           evidence: `${reachable} of ${voters} voters respond to status requests`,
           remedy:
-            'Check that the replicas can reach each other on the etcd peer port (2380 by default). If the hosts are overloaded, reduce their load or raise etcd.election_timeout.',
+            'Check that the hosts can reach each other on the etcd peer port (2380 by default). If the hosts are overloaded, reduce their load or raise etcd.election_timeout.',
         };
       return {
         ...common,
         title: 'Quorum is lost, so the cluster cannot accept writes.',
         impact: 'Every write must be acknowledged by a majority of voters, and too few voters are up.',
         evidence: `${reachable} of ${voters} voters ${reachable === 1 ? 'is' : 'are'} up, but quorum requires ${needed}; down: ${formatList(down)}`,
-        remedy: `Start at least ${needed - reachable} of the replicas that are down. They reconnect automatically with their existing data. Do not remove members or delete data directories.`,
+        remedy: `Start at least ${needed - reachable} of the hosts that are down. They reconnect automatically with their existing data. Do not remove members or delete data directories.`,
       };
     },
   }),
@@ -102,13 +102,13 @@ export const quorumChecks = {
         : '';
       return {
         severity: 'info',
-        title: `The cluster has only ${voters === 1 ? 'one replica' : 'two replicas'} and is not highly available.`,
+        title: `The cluster has only ${voters === 1 ? 'one host' : 'two hosts'} and is not highly available.`,
         impact:
           voters === 1
-            ? 'If this replica fails, the cluster will be unavailable. If its disk fails, the cluster data will be lost.'
-            : 'If either replica fails, the cluster loses its quorum and cannot accept writes.',
+            ? 'If this host fails, the cluster will be unavailable. If its disk fails, the cluster data will be lost.'
+            : 'If either host fails, the cluster loses its quorum and cannot accept writes.',
         evidence: `${pluralize(voters, 'voter')}${recovery}`,
-        remedy: `Add ${voters === 1 ? 'two replicas' : 'a replica'}. Run "quorate host add${voters === 1 ? ' --count 2' : ''}", then run "quorated join" on each new host.${recovered ? ' A former replica needs the option --force.' : ''}`,
+        remedy: `Add ${voters === 1 ? 'two hosts' : 'a host'}. Run "quorate host add${voters === 1 ? ' --count 2' : ''}", then run "quorated join" on each new host.${recovered ? ' A former host needs the option --force.' : ''}`,
       };
     },
   }),
@@ -121,7 +121,7 @@ export const quorumChecks = {
       title: 'The cluster has an even number of voters.',
       impact: `${voters} voters tolerate no more failures than ${voters - 1}, but every write needs one more acknowledgment.`,
       evidence: `${voters} voters, failure tolerance ${toleranceNominal}`,
-      remedy: 'Add or remove one replica.',
+      remedy: 'Add or remove one voter.',
     }),
   }),
   /** `other` is the name or URL of a replica that runs another generation of the same cluster. */
@@ -156,10 +156,10 @@ export const quorumChecks = {
     find: ({ reportedGeneration, generation }) => (reportedGeneration ? [{ generation, ...reportedGeneration }] : []),
     describe: ({ generation, holder, newerGeneration, isBlocking }) => ({
       severity: 'critical',
-      title: 'The cluster was recovered or restored elsewhere, and these replicas have outdated data.',
+      title: 'The cluster was recovered or restored elsewhere, and these hosts have outdated data.',
       impact: isBlocking
-        ? 'This replica rejects API tokens, sessions and join tokens, because they may have been revoked. VMs keep running, and root can still run commands.'
-        : 'This replica accepts credentials that the other cluster may have revoked.',
+        ? 'This host rejects API tokens, sessions and join tokens, because they may have been revoked. VMs keep running, and root can still run commands.'
+        : 'This host accepts credentials that the other cluster may have revoked.',
       evidence: `this cluster is at generation ${generation}, but ${holder} has a certificate of generation ${newerGeneration}`,
       remedy: describeNewerGenerationRemedy(),
     }),

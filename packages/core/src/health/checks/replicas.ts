@@ -42,15 +42,15 @@ export const replicaChecks = {
         : {
             severity: 'warning',
             title: report === null ? `${name} is unreachable.` : `etcd on ${name} is unavailable.`,
-            impact: `${report === null ? 'The replica or its network connection may be down' : 'quorated is running on that host and has reported the cause'}. ${isStandby ? 'The replica is a standby, so quorum is not affected' : 'Failure tolerance is reduced by one until the replica recovers'}.`,
+            impact: `${report === null ? 'The host or its network connection may be down' : 'quorated is running on that host and has reported the cause'}. ${isStandby ? 'The host is a standby, so quorum is not affected' : 'Failure tolerance is reduced by one until the host recovers'}.`,
             evidence:
               report?.reason ??
               (lastContactAt === null
-                ? 'no contact since this replica started'
+                ? 'no contact since Quorate started on this host'
                 : `last seen at ${formatTime(lastContactAt)}`),
             remedy:
               report?.remedy ??
-              `Check that quorated is running on ${name} and that its replica port is open. The replica then reconnects automatically, even after a long outage. ${describeReplacement(name)}`,
+              `Check that quorated is running on ${name} and that its cluster port is open. The host then reconnects automatically, even after a long outage. ${describeReplacement(name)}`,
             subject: name,
           },
   }),
@@ -68,11 +68,11 @@ export const replicaChecks = {
       title:
         names.length === 1
           ? `${formatList(names)} is responding slowly.`
-          : `Several replicas are responding slowly: ${formatList(names)}.`,
+          : `Several hosts are responding slowly: ${formatList(names)}.`,
       impact: 'The cluster has quorum, but requests take longer than usual and some may time out.',
       evidence: 'status requests took longer than 0.9 s for at least three seconds',
       remedy:
-        'Check the CPU load, disk latency and network of these hosts. Do not restart or remove a replica because it is slow.',
+        'Check the CPU load, disk latency and network of these hosts. Do not restart or remove a host because it is slow.',
     }),
   }),
   MEMBER_IN_MAINTENANCE: defineCheck<Maintenance & { readonly name: string; readonly isUp: boolean }>({
@@ -91,7 +91,7 @@ export const replicaChecks = {
     describe: ({ name, until, reason, by, isUp }) => ({
       severity: 'info',
       title: `${name} is in maintenance mode${isUp ? '' : ' and is down'}.`,
-      impact: 'The replica will not become the leader or run jobs, and warnings about it are suppressed.',
+      impact: 'The host will not become the leader or run jobs, and warnings about it are suppressed.',
       evidence: `${reason === '' ? '' : `${reason}; `}set by ${by} until ${formatTime(until)}`,
       remedy: `Maintenance mode expires automatically. To end it now, run "quorate cluster member drain --end ${name}".`,
       subject: name,
@@ -130,7 +130,7 @@ export const replicaChecks = {
       impact:
         learnerId === null
           ? 'The cluster membership is unchanged, and the attempt does not count toward the usage limit of the join token.'
-          : 'Replicas join one at a time, so other joins are blocked. Quorate evicts a learner that makes no progress.',
+          : 'Hosts join one at a time, so other joins are blocked. Quorate evicts a learner that makes no progress.',
       evidence: reason,
       remedy: `Run the same "quorated join" command on ${name} again. It repeats every check and prints the fix for each one that fails.${learnerId === null ? '' : ` To give up, run "quorate cluster member remove ${learnerId}".`}`,
       subject: name,
@@ -149,7 +149,7 @@ export const replicaChecks = {
     describe: ({ name, restarts, reason, remedy }) => ({
       severity: 'critical',
       title: `etcd on ${name} is crashing repeatedly.`,
-      impact: 'The replica is unavailable while its etcd is not running.',
+      impact: 'This part of the control plane is unavailable while its etcd is not running.',
       evidence: `${restarts === 1 ? '1 restart' : `${restarts} restarts`}; last reason: ${reason}`,
       remedy: remedy ?? 'Run "journalctl -u quorated" on that host and check the last lines of the etcd log.',
       subject: name,
@@ -163,7 +163,7 @@ export const replicaChecks = {
       severity: 'info',
       title: `The etcd.mode setting on ${name} is ignored.`,
       impact:
-        'The configuration requests a join, but the replica already has data from its own cluster. A replica always starts with its existing data.',
+        'The configuration requests a join, but the host already has data from its own cluster. A host always starts with its existing data.',
       evidence: 'etcd.mode is "join", but the data directory was not created by a join',
       remedy:
         'To join the other cluster, run "quorated join" on that host. The command moves the existing data to the set-aside directory. To keep the current cluster, set etcd.mode to "single".',
@@ -180,13 +180,13 @@ export const replicaChecks = {
       severity: 'warning',
       title: `${name} is requesting to rejoin the cluster.`,
       impact: {
-        removed: 'The replica was removed from the cluster, either while it was offline or by mistake.',
-        fenced: 'The cluster was recovered or restored without this replica.',
+        removed: 'The host was removed from the cluster, either while it was offline or by mistake.',
+        fenced: 'The cluster was recovered or restored without this host.',
         corrupt:
-          'The data of this replica is corrupt. The replica must rejoin as a new member and copy the data from the leader.',
+          'The data of this host is corrupt. The host must rejoin as a new member and copy the data from the leader.',
       }[reason],
       evidence: `last requested ${formatTimeAgo(agoMs)}; waiting for approval`,
-      remedy: `To approve the request, run "quorate cluster member rejoin --approve ${name}". The replica moves its old data to the set-aside directory and joins as a learner. To deny the request, run "quorate cluster member rejoin --deny ${name}".`,
+      remedy: `To approve the request, run "quorate cluster member rejoin --approve ${name}". The host moves its old data to the set-aside directory and joins as a learner. To deny the request, run "quorate cluster member rejoin --deny ${name}".`,
       subject: name,
     }),
   }),
@@ -196,7 +196,7 @@ export const replicaChecks = {
 const describePendingRejoin = (rejoins: HealthView['rejoins'], name: string) =>
   rejoins.some((rejoin) => rejoin.name === name)
     ? {
-        reason: 'the replica has requested to rejoin the cluster',
+        reason: 'the host has requested to rejoin the cluster',
         remedy: `Approve the request with "quorate cluster member rejoin --approve ${name}".`,
       }
     : null;
@@ -205,7 +205,7 @@ const describePendingRejoin = (rejoins: HealthView['rejoins'], name: string) =>
 const describeLocalEtcdDown = (name: string): CheckMessages => ({
   severity: 'warning',
   title: `etcd on ${name} is not responding.`,
-  impact: 'This replica is running, but it cannot serve requests without its etcd process.',
+  impact: 'This host is running, but it cannot serve requests without its etcd process.',
   evidence: 'status requests to the local etcd fail',
   remedy: LOCAL_ETCD_REMEDY,
   subject: name,

@@ -46,11 +46,11 @@ export const restoreChecks = {
         severity: isOverdue ? 'warning' : 'info',
         title: isOverdue ? `${operation} is taking longer than expected.` : `${operation} is in progress.`,
         impact: isCommitted
-          ? 'The operation is committed, and every replica applies it, including replicas that come online later. Writes to a replica that has not switched yet are kept only in its archived data.'
+          ? 'The operation is committed, and every control plane host applies it, including hosts that come online later. Writes to a host that has not switched yet are kept only in its archived data.'
           : 'No data has been replaced yet. When the operation is committed, the current data will be archived, including any writes made in the meantime. No other restore can start until this one finishes.',
-        evidence: `${name ?? 'undo'} (ID ${id}), requested on ${coordinator} ${formatTimeAgo(agoMs)}; phase on this replica: ${phase}`,
+        evidence: `${name ?? 'undo'} (ID ${id}), requested on ${coordinator} ${formatTimeAgo(agoMs)}; phase on this host: ${phase}`,
         remedy: isCommitted
-          ? 'Check "quorate cluster restore status" or the Cluster backups page, and start any replicas that are down.'
+          ? 'Check "quorate cluster restore status" or the Cluster backups page, and start any hosts that are down.'
           : `Check "quorate cluster restore status" or the Cluster backups page. The operation continues automatically when a majority of voters is up. To abort it, run "quorate cluster restore undo --abort ${id}".`,
       };
     },
@@ -104,7 +104,7 @@ export const restoreChecks = {
   }),
   BACKUP_LOCATION_CONFLICT: defineCheck<{ readonly message: string; readonly agoMs: number }>({
     guide: 'guides/disaster-recovery#take-over-from-the-original-cluster',
-    example: { message: 'replica n0 of another cluster writes to the same backup location', agoMs: 1 },
+    example: { message: 'host n0 of another cluster writes to the same backup location', agoMs: 1 },
     find: ({ suspension: { contested }, nowMs }) =>
       contested ? [{ ...contested, agoMs: Math.max(0, nowMs - contested.sinceMs) }] : [],
     describe: ({ message, agoMs }) => ({

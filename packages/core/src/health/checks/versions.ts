@@ -36,14 +36,14 @@ export const versionChecks = {
       name: 'quorate-1',
       version: '3.7.4',
       reason: 'w',
-      fix: 'Upgrade all replicas to etcd 3.6 first, then upgrade to 3.7.',
+      fix: 'Upgrade all control plane hosts to etcd 3.6 first, then upgrade to 3.7.',
     },
     find: (view) => (view.incompatibleEtcd ? [{ name: selfName(view), ...view.incompatibleEtcd }] : []),
     describe: ({ name, version, reason, fix }) => ({
       severity: 'warning',
       title: `etcd ${version} is installed on ${name}, but is incompatible with the existing data.`,
       impact:
-        'The previous etcd version is still running. After that process exits, the replica will stay down until a compatible version is installed.',
+        'The previous etcd version is still running. After that process exits, quorated will stay down until a compatible version is installed.',
       evidence: reason,
       remedy: fix,
       subject: name,
@@ -88,7 +88,7 @@ export const versionChecks = {
             title: 'This etcd version has known membership bugs.',
             impact: `Before ${recommendedEtcd.version}, etcd does not record promotions in its database and may keep removed members. etcd 3.6 and newer fail to start with such records.`,
             evidence: `etcd ${formatList(versions)} on ${formatList(names)}`,
-            remedy: `Upgrade etcd to ${recommendedEtcd.version} or a newer 3.5 release, one replica at a time. The new version corrects the records. After this health check clears, you can upgrade to 3.6.`,
+            remedy: `Upgrade etcd to ${recommendedEtcd.version} or a newer 3.5 release, one host at a time. The new version corrects the records. After this health check clears, you can upgrade to 3.6.`,
           },
   }),
   UPGRADE_RUNNING: defineCheck<{ readonly version: string }>({
@@ -98,7 +98,8 @@ export const versionChecks = {
     describe: ({ version }) => ({
       severity: 'info',
       title: 'An upgrade is in progress.',
-      impact: 'The replicas restart one at a time, and run different versions until the upgrade finishes.',
+      impact:
+        'Quorate restarts on one host at a time, and the hosts run different versions until the upgrade finishes.',
       evidence: `the target is Quorate ${version} with the installed etcd`,
       remedy: 'No action is needed. Run "quorate task show host.upgrade" to see the progress.',
     }),
@@ -122,7 +123,7 @@ export const versionChecks = {
     },
     describe: ({ component, versions, defects }) => ({
       severity: 'info',
-      title: `The replicas run different versions of ${component}.`,
+      title: `The hosts run different versions of ${component}.`,
       impact: 'Mixed versions are expected during an upgrade, but should be temporary.',
       evidence: `${component} ${formatList(versions)}`,
       remedy: getVersionSkewRemedy({ versions, defects }),
@@ -141,7 +142,7 @@ export const versionChecks = {
     describe: ({ name, version, endOfLife }) => ({
       severity: 'info',
       title: `${name} runs Node.js ${version}, which has reached its end of life.`,
-      impact: 'This Node.js version no longer receives security fixes, and the replica uses it for TLS connections.',
+      impact: 'This Node.js version no longer receives security fixes, and the host uses it for TLS connections.',
       evidence: `support ended on ${endOfLife}`,
       remedy: `Install the latest Quorate release with its Node.js on ${name}, and upgrade the cluster. In a container, use the latest image.`,
       subject: name,
@@ -158,8 +159,8 @@ const getVersionSkewRemedy = ({
   versions,
   defects,
 }: Readonly<Record<'versions' | 'defects', readonly string[]>>): string => {
-  if (defects.length === 0) return `Upgrade all replicas to ${versions.at(-1)}.`;
-  return `First upgrade the replicas that run ${formatList(defects)} to ${recommendedEtcd.version} or a newer 3.5 release. Then upgrade all replicas to ${versions.at(-1)}.`;
+  if (defects.length === 0) return `Upgrade all control plane hosts to ${versions.at(-1)}.`;
+  return `First upgrade the hosts that run ${formatList(defects)} to ${recommendedEtcd.version} or a newer 3.5 release. Then upgrade all control plane hosts to ${versions.at(-1)}.`;
 };
 
 const listDefective = ({ members }: HealthView) =>

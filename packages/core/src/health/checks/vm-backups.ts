@@ -45,11 +45,11 @@ export const vmBackupChecks = {
         'Corruption of older backups stays unnoticed until a restore needs them, and deleted backups may keep using space.',
       evidence: describeFirst(entries, (entry) =>
         'replica' in entry
-          ? `restic is missing on replica ${entry.replica} and all trusted nodes`
+          ? `restic is missing on host ${entry.replica} and all trusted hosts`
           : `repository ${entry.id} in ${entry.location} has not been checked for two days`,
       ),
       remedy: entries.some((entry) => 'replica' in entry)
-        ? 'Run "apt install restic" on every replica, or trust a node that has restic with "quorate host set --trust NAME".'
+        ? 'Run "apt install restic" on every control plane host, or trust a host that has restic with "quorate host set --trust NAME".'
         : 'Run "quorate job list --kind vm.backup-scrub" to see whether the jobs fail or wait, and make the destination reachable. If the destination no longer exists, delete its backups from the list.',
     }),
   }),
@@ -109,16 +109,16 @@ export const vmBackupChecks = {
     example: [{ id: '3fa85f645717', pool: 'nas', nodes: ['rack-4'] }],
     describe: (repositories) => ({
       severity: 'warning',
-      title: 'A node that is not trusted can delete VM backups.',
+      title: 'A host that is not trusted can delete VM backups.',
       impact:
-        'Root on a node can delete every repository in the storage pools of that node, including the backups of VMs on other nodes. Quorate stores no further backups in these repositories.',
+        'Root on a host can delete every repository in the storage pools of that host, including the backups of VMs on other hosts. Quorate stores no further backups in these repositories.',
       evidence: describeFirst(
         repositories,
         ({ id, pool, nodes }) =>
-          `repository ${id} in storage pool ${pool} (${describeFirst(nodes, (n) => `node ${n}`)})`,
+          `repository ${id} in storage pool ${pool} (${describeFirst(nodes, (n) => `host ${n}`)})`,
       ),
       remedy:
-        'If the node may read and delete all backups, run "quorate host set --trust NAME". Otherwise, restrict a shared pool to trusted nodes with "quorate storage set POOL --node NAME", and export its directory only to them. Alternatively, back up to the object store or a trusted node, copy the existing backups there with "quorate backup copy ID", and delete the originals. This check then clears when their recovery period has ended.',
+        'If the host may read and delete all backups, run "quorate host set --trust NAME". Otherwise, restrict a shared pool to trusted hosts with "quorate storage set POOL --node NAME", and export its directory only to them. Alternatively, back up to the object store or a trusted host, copy the existing backups there with "quorate backup copy ID", and delete the originals. This check then clears when their recovery period has ended.',
     }),
   }),
 };

@@ -21,7 +21,7 @@ export const vmChecks = {
     find: ({ nodes = [] }) => nodes.filter(({ hasSharedUser }) => hasSharedUser),
     describe: ({ name }) => ({
       severity: 'info',
-      title: `VMs on node ${name} run as the same user as the daemon.`,
+      title: `VMs on host ${name} run as the same user as the daemon.`,
       impact: "A guest that exploits a flaw in QEMU could read the daemon's keys and use its admin socket.",
       evidence: 'the daemon is not running as root, or is not allowed to start processes as another user',
       remedy:
@@ -41,7 +41,7 @@ export const vmChecks = {
       severity: 'warning',
       title: `${countVms(vms, 'has', 'have')} failed.`,
       impact:
-        'A VM that crashed, had a kernel panic, was paused by full or failing storage, or exists on no node stays down until an operator acts.',
+        'A VM that crashed, had a kernel panic, was paused by full or failing storage, or exists on no host stays down until an operator acts.',
       evidence: describeFirst(vms, ({ vm, node, state }) => `${vm} on ${node} ${FAILED_VM_STATES[state]}`),
       remedy: `Find the cause with "quorate vm show ${toVmArgument(vms)}" and "quorate vm logs ${toVmArgument(vms)}". Then start a crashed VM, reset a panicked VM, or fix the storage and resume a paused VM. Delete a missing VM, and restore it from a backup if you need it. To leave the VM off, run "quorate vm stop --force ${toVmArgument(vms)}".`,
     }),
@@ -57,7 +57,7 @@ export const vmChecks = {
     describe: (vms) => ({
       severity: 'warning',
       title: `${countVms(vms, 'keeps', 'keep')} failing to start, stop or apply an edit.`,
-      impact: 'The node could not apply the latest change of the VM. Quorate retries the change about once a minute.',
+      impact: 'The host could not apply the latest change of the VM. Quorate retries the change about once a minute.',
       evidence: describeFirst(vms, ({ vm, action, reason }) => `${vm} failed to ${action}: ${shorten(reason)}`),
       remedy: `Fix the cause that "quorate vm show ${toVmArgument(vms)}" reports. To give up on a start, run "quorate vm stop --force ${toVmArgument(vms)}".`,
     }),
@@ -65,7 +65,7 @@ export const vmChecks = {
   VM_RESTORE_STALLED: definePublishedCheck<{ readonly vm: string; readonly reason: string }>({
     guide: 'guides/vm-restore#failures-during-the-copy',
     button: BUTTONS.vms,
-    example: [{ vm: 'web1', reason: 'node n2 is not connected to this replica' }],
+    example: [{ vm: 'web1', reason: 'host n2 is not connected to this host' }],
     describe: (vms) => ({
       severity: 'critical',
       title: `${countVms(vms, 'is', 'are')} waiting for data from a backup.`,
@@ -77,14 +77,14 @@ export const vmChecks = {
   VM_HA_RESTART_FAILED: definePublishedCheck<{ readonly vm: string; readonly reason: string }>({
     guide: 'guides/vm-high-availability#health-checks',
     button: BUTTONS.vms,
-    example: [{ vm: 'web1', reason: 'no node can run the VM' }],
+    example: [{ vm: 'web1', reason: 'no host can run the VM' }],
     describe: (vms) => ({
       severity: 'critical',
       title: `High availability cannot restart ${vms.length === 1 ? `VM ${vms[0]?.vm}` : `${vms.length} VMs`}.`,
       impact:
-        'An HA VM is down, because no node can run it, its starts fail, it keeps crashing, or a revert was interrupted.',
+        'An HA VM is down, because no host can run it, its starts fail, it keeps crashing, or a revert was interrupted.',
       evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
-      remedy: `If no node can run the VM, repair or add a node, or stop other VMs. Otherwise, fix the cause that "quorate vm show ${toVmArgument(vms)}" reports. The VM then starts automatically. After repeated crashes or an interrupted revert, run "quorate vm start ${toVmArgument(vms)}".`,
+      remedy: `If no host can run the VM, repair or add a host, or stop other VMs. Otherwise, fix the cause that "quorate vm show ${toVmArgument(vms)}" reports. The VM then starts automatically. After repeated crashes or an interrupted revert, run "quorate vm start ${toVmArgument(vms)}".`,
     }),
   }),
   /** `vms` are the HA VMs that no other node could run if `node` failed. */
@@ -94,16 +94,16 @@ export const vmChecks = {
     example: [{ node: 'host-4', vms: ['web1', 'web2'] }],
     describe: (nodes) => ({
       severity: 'info',
-      title: `The cluster cannot restart all HA VMs if ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `one of ${nodes.length} nodes`} fails.`,
+      title: `The cluster cannot restart all HA VMs if ${nodes.length === 1 ? `host ${nodes[0]?.node}` : `one of ${nodes.length} hosts`} fails.`,
       impact:
-        'An HA VM can fail over only to a ready node that has its storage pools, satisfies its placement rules and has enough capacity.',
+        'An HA VM can fail over only to a ready host that has its storage pools, satisfies its placement rules and has enough capacity.',
       evidence: describeFirst(
         nodes,
         ({ node, vms }) =>
           `without ${node}, ${vms[0]}${vms.length > 1 ? ` and ${pluralize(vms.length - 1, 'other VM')}` : ''} would stay down`,
       ),
       remedy:
-        'Add a node to the shared storage pool, return a drained or cordoned node to service, or stop VMs that you do not need. Run "quorate cluster simulate --nodes NAME" to see why the VMs of a node could not restart.',
+        'Add a host to the shared storage pool, end the maintenance of a host, or stop VMs that you do not need. Run "quorate cluster simulate --nodes NAME" to see why the VMs of a host could not restart.',
     }),
   }),
   NODE_KVM_UNAVAILABLE: definePublishedCheck<{ readonly node: string; readonly reason: string }>({
@@ -112,12 +112,12 @@ export const vmChecks = {
     example: [{ node: 'host-4', reason: '/dev/kvm does not exist' }],
     describe: (nodes) => ({
       severity: 'info',
-      title: `VMs cannot use KVM on ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `${nodes.length} nodes`}.`,
+      title: `VMs cannot use KVM on ${nodes.length === 1 ? `host ${nodes[0]?.node}` : `${nodes.length} hosts`}.`,
       impact:
-        'Without KVM, VMs are emulated and many times slower. A node on which KVM has worked does not fall back to emulation, so its VMs may fail to start.',
+        'Without KVM, VMs are emulated and many times slower. A host on which KVM has worked does not fall back to emulation, so its VMs may fail to start.',
       evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
       remedy:
-        "Enable hardware virtualization in the host's firmware or hypervisor, and load the module kvm_intel or kvm_amd. The node repeats its test automatically. Then stop and start the emulated VMs. To accept emulation, set node.accel to tcg and restart quorate-agent on the node.",
+        "Enable hardware virtualization in the host's firmware or hypervisor, and load the module kvm_intel or kvm_amd. The host repeats its test automatically. Then stop and start the emulated VMs. To accept emulation, set node.accel to tcg and restart quorate-agent on the host.",
     }),
   }),
   NODE_WATCHDOG_FAILED: definePublishedCheck<{ readonly node: string; readonly reason: string }>({
@@ -126,12 +126,12 @@ export const vmChecks = {
     example: [{ node: 'host-4', reason: '/dev/watchdog0 has a timeout of less than 5 seconds' }],
     describe: (nodes) => ({
       severity: 'warning',
-      title: `The watchdog device is not armed on ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `${nodes.length} nodes`}.`,
+      title: `The watchdog device is not armed on ${nodes.length === 1 ? `host ${nodes[0]?.node}` : `${nodes.length} hosts`}.`,
       impact:
-        'The node runs HA VMs without its configured watchdog device. Self-fencing still works, but the host is not reset if it hangs.',
+        'The host runs HA VMs without its configured watchdog device. Self-fencing still works, but the host is not reset if it hangs.',
       evidence: describeFirst(nodes, ({ node, reason }) => `${node}: ${reason}`),
       remedy:
-        "Load the device's driver without nowayout and with a timeout of at least 5 seconds, and make sure that no other program uses the device. The node retries every minute. To run without the device, remove node.watchdog_device and restart quorate-agent on the node.",
+        "Load the device's driver without nowayout and with a timeout of at least 5 seconds, and make sure that no other program uses the device. The host retries every minute. To run without the device, remove node.watchdog_device and restart quorate-agent on the host.",
     }),
   }),
   /** One entry for each hold. `isActive` means that every node has disarmed. */
@@ -145,7 +145,7 @@ export const vmChecks = {
       impact: HA_STATE_TEXTS[holds[0]?.isActive ? 'suspended' : 'suspending'],
       evidence: describeFirst(holds, ({ reason, by }) => `${by}: ${reason}`),
       remedy:
-        'Run "quorate cluster ha" to see the nodes. When the work is finished, run "quorate cluster ha --resume".',
+        'Run "quorate cluster ha" to see the hosts. When the work is finished, run "quorate cluster ha --resume".',
     }),
   }),
   /** `blocksAllVms` means that the node has not reported its VMs since a cluster restore. */
@@ -159,13 +159,13 @@ export const vmChecks = {
     example: [{ node: 'host-4', isAlive: false, blocksAllVms: false }],
     describe: (nodes) => ({
       severity: nodes.some(({ isAlive }) => !isAlive) ? 'critical' : 'warning',
-      title: `${nodes.length === 1 ? `Node ${nodes[0]?.node} has` : `${nodes.length} nodes have`} not ${nodes.every(({ blocksAllVms }) => blocksAllVms) ? 'reported since a restore or a recovery' : 're-armed after a suspension of HA'}.`,
+      title: `${nodes.length === 1 ? `Host ${nodes[0]?.node} has` : `${nodes.length} hosts have`} not ${nodes.every(({ blocksAllVms }) => blocksAllVms) ? 'reported since a restore or a recovery' : 're-armed after a suspension of HA'}.`,
       impact: nodes.some(({ blocksAllVms }) => blocksAllVms)
-        ? 'The cluster was restored or recovered, and a node may still run any HA VM under a suspension of HA. No HA VM can start or fail over.'
-        : 'A disarmed node may still be running its HA VMs, so those VMs do not fail over.',
+        ? 'The cluster was restored or recovered, and a host may still run any HA VM under a suspension of HA. No HA VM can start or fail over.'
+        : 'A disarmed host may still be running its HA VMs, so those VMs do not fail over.',
       evidence: describeFirst(nodes, ({ node, isAlive }) => `${node} is ${isAlive ? 'connected' : 'unreachable'}`),
       remedy:
-        'Reconnect the node, which then re-arms automatically. Otherwise, power off its host and run "quorate host confirm-off NODE".',
+        'Reconnect the host, which then re-arms automatically. Otherwise, power off its host and run "quorate host confirm-off NODE".',
     }),
   }),
   VM_UNMANAGED: definePublishedCheck<{ readonly node: string; readonly count: number }>({
@@ -174,12 +174,12 @@ export const vmChecks = {
     example: [{ node: 'host-4', count: 2 }],
     describe: (nodes) => ({
       severity: 'warning',
-      title: `Unmanaged VMs were found on ${nodes.length === 1 ? `node ${nodes[0]?.node}` : `${nodes.length} nodes`}.`,
+      title: `Unmanaged VMs were found on ${nodes.length === 1 ? `host ${nodes[0]?.node}` : `${nodes.length} hosts`}.`,
       impact:
-        "The cluster does not adopt these VMs automatically, for example because it has not signed them. They use the node's resources, but belong to no project and have no backups. A VM that ran during a restore keeps its last security groups, but may not reach other nodes in an overlay network, and is blocked if another VM gets its address. Other unmanaged VMs have no overlay network.",
+        "The cluster does not adopt these VMs automatically, for example because it has not signed them. They use the host's resources, but belong to no project and have no backups. A VM that ran during a restore keeps its last security groups, but may not reach other hosts in an overlay network, and is blocked if another VM gets its address. Other unmanaged VMs have no overlay network.",
       evidence: describeFirst(nodes, ({ node, count }) => `${node}: ${pluralize(count, 'VM')}`),
       remedy:
-        'Run "quorate vm list --unmanaged", and adopt or discard each VM. If you do not know where a VM came from, check whether its node is compromised.',
+        'Run "quorate vm list --unmanaged", and adopt or discard each VM. If you do not know where a VM came from, check whether its host is compromised.',
     }),
   }),
   /** `used` and `limit` are formatted amounts, such as "64 GiB". */

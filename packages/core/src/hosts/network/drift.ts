@@ -36,7 +36,7 @@ export const findDrift = (config: HostNetworkConfig, entry: HostInterface, links
     link.state === 'down' && `${name} is down`,
     link.mtu !== mtu && `${name} has an MTU of ${link.mtu} instead of ${mtu}`,
     link.master !== master && `${name} is ${master === null ? `a port of ${link.master}` : `not a port of ${master}`}`,
-    entry.dhcp && !hasLease && `${name} has no DHCP lease`,
+    entry.dhcp && !hasLease && `${name} has no address from DHCP`,
     isVlanAware && link.bridge?.isVlanAware !== true && `${name} is not VLAN-aware`,
     ...entry.addresses.map((cidr) => !link.addresses.includes(cidr) && `${name} lacks the address ${cidr}`),
     ...staleAddresses.map((cidr) => `${name} has the additional address ${cidr}`),

@@ -96,7 +96,7 @@ export const planLanBridge = (host: Host, bridge: string, uplink: string): HostN
   if (isBridge(bridge) && host.links.some(({ master }) => master === bridge)) return null;
   if (isBridge(uplink))
     throw new AppError('HOST_NETWORK_INVALID', {
-      message: `the LAN is already connected to the bridge ${uplink}, but the bridge needs the same name on every node`,
+      message: `the LAN is already connected to the bridge ${uplink}, but the bridge needs the same name on every host`,
       hint: `Choose the bridge name ${uplink}.`,
     });
   return putInterface(host, HostInterfaceSchema.parse({ type: 'bridge', name: bridge, ports: [uplink] }));

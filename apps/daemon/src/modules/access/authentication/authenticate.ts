@@ -71,8 +71,7 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
     if (!session && isIssuedSinceRestore && payload.revision > view.revision())
       return toSessionActor(deps, { id: payload.sessionId, userId: payload.userId }, origin);
     // A replica that switches to restored data late must not end a session that began on another replica in the meantime.
-    if (!session && view.revision() === 0n)
-      throw new AppError('STARTING', { message: 'this replica is still starting' });
+    if (!session && view.revision() === 0n) throw new AppError('STARTING', { message: 'this host is still starting' });
     const actor = session ? bySession(session, origin) : null;
     if (actor === null) throw sessionEndedError();
     return actor;

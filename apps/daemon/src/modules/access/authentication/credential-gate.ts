@@ -26,7 +26,7 @@ export const createCredentialGate = (view: Pick<AccessView, 'revision' | 'start'
     isBlocked: (): boolean => blocks.size > 0 || isAwaitingRestore(),
     getBlockReason: (): AppError | null =>
       isAwaitingRestore()
-        ? new AppError('STARTING', { message: 'this replica is still finalizing a restore' })
+        ? new AppError('STARTING', { message: 'this host is still finalizing a restore' })
         : ([...blocks][0] ?? null),
     getDataSinceMs: (): number | undefined => dataSinceMs,
     block: (reason: AppError): (() => void) => {

@@ -55,7 +55,7 @@ const KEY_LABELS = { access: 'access-token', handover: 'hand-over-code' } as con
 export const requireKey = (key: AccessKeyGetter): AccessKey => {
   const clusterKey = key();
   if (clusterKey === null)
-    throw new AppError('LEARNER_READ_ONLY', { message: 'this replica does not have the cluster key yet' });
+    throw new AppError('LEARNER_READ_ONLY', { message: 'this host does not have the cluster key yet' });
   return clusterKey;
 };
 

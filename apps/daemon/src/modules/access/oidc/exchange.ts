@@ -116,7 +116,7 @@ export const createOidcExchange = (deps: ExchangeDeps) => {
       logRejection(deps.logger, diagnoseMissingRole(identity.claims, config));
       throw new AppError('OIDC_REFUSED', {
         message: 'you signed in at the identity provider, but none of your groups has a role in this cluster',
-        hint: 'Ask an administrator for access. The log of this replica lists the groups that the identity provider sent and the groups that were expected.',
+        hint: 'Ask an administrator for access. The log of this host lists the groups that the identity provider sent and the groups that were expected.',
       });
     },
 
@@ -177,14 +177,14 @@ const createAddressCheck = ({ publicUrls, clock, logger }: ExchangeDeps) => {
     if (clock.monotonic() >= nextLogAtMs) {
       nextLogAtMs = clock.monotonic() + START_LOG_INTERVAL_MS;
       logRejection(logger, {
-        reason: 'the dashboard was opened at an address that no replica advertises',
+        reason: 'the dashboard was opened at an address that no host advertises',
         received: { redirectUri: url && url.origin + url.pathname },
         expected: { anyOf: allowed },
-        hint: 'Open the dashboard at the advertised URL of a replica, or set listeners.public.advertise_url to the address that users open.',
+        hint: 'Open the dashboard at the advertised URL of a host, or set listeners.public.advertise_url to the address that users open.',
       });
     }
     throw new AppError('INVALID_INPUT', {
-      message: 'single sign-on works only at the advertised public URL of a replica; open the dashboard at that URL',
+      message: 'single sign-on works only at the advertised public URL of a host; open the dashboard at that URL',
     });
   };
 };

@@ -110,7 +110,7 @@ const createOidcUser = async (
     logRejection(deps.logger, {
       reason: 'the cluster has no administrator yet',
       received: { subject: identity.subject },
-      hint: 'Run "quorated init" on a replica to create the first administrator.',
+      hint: 'Run "quorated init" on a control plane host to create the first administrator.',
     });
     throw new AppError('SETUP_NEEDED', {
       message: 'the initial setup is not complete; complete it to create the first administrator',

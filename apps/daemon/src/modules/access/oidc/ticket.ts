@@ -65,7 +65,7 @@ export const decryptTicket = (
       // The dashboard sends "none" when its session storage has no ticket.
       received: { hasTicket: input.ticket !== 'none' },
       expected: { issuerAndClientId: input.provider },
-      hint: 'A sign-in must start and finish in the same browser tab, and access.oidc must be the same on all replicas.',
+      hint: 'A sign-in must start and finish in the same browser tab, and access.oidc must be the same on all control plane hosts.',
     });
     throw new AppError('OIDC_REFUSED', { message: 'this sign-in was not started in this browser tab', cause });
   }

@@ -78,7 +78,7 @@ describe('signing in with a passkey', () => {
   it('rejects another site in the same domain, regardless of the origin that the site claims', async () => {
     const key = await registerPasskey();
     const origin = 'https://wiki.example.net';
-    await expect(finishSignIn(createAssertion(key, { origin }))).rejects.toThrow(/neither the URL of a replica/);
+    await expect(finishSignIn(createAssertion(key, { origin }))).rejects.toThrow(/neither the URL of a host/);
     await expect(
       finishSignIn(key.authenticate(replica1.service.session.passkeyStart(REPLICA1_URL), { origin })),
     ).rejects.toThrow(/not registered for any account/);

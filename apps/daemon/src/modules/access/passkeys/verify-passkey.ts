@@ -55,7 +55,7 @@ export const verifyPasskey = async (
     deps.publicUrls().some((url) => URL.canParse(url) && new URL(url).origin === ticket.origin);
   if (!isKnownOrigin)
     throw rejection(
-      `${ticket.origin} is neither the URL of a replica nor the URL at which this passkey was registered`,
+      `${ticket.origin} is neither the URL of a host nor the URL at which this passkey was registered`,
       `Sign in at ${passkey.origin}.`,
     );
   // User verification must also have been enabled at registration. Otherwise, someone who finds a security key without

@@ -49,7 +49,7 @@ export const requireLocalFile = async (
   if (otherReplicas.length === 0)
     throw new AppError('NOT_FOUND', { message: `cluster backup ${name} does not exist`, data: { name } });
   throw new AppError('SNAPSHOT_NOT_LOCAL', {
-    message: `this replica has no copy of backup ${name}; copies exist on: ${otherReplicas.join(', ')}`,
+    message: `this host has no copy of backup ${name}; copies exist on: ${otherReplicas.join(', ')}`,
     data: { name, replicas: otherReplicas },
   });
 };

@@ -148,7 +148,7 @@ export const createSnapshotPool = (deps: Deps, { idleMs, max }: Options): Snapsh
     },
     isOpen: (file) => slots.get(file)?.isOpen === true,
     close: async () => {
-      stopping.abort(new AppError('CANCELLED', { message: 'this replica is stopping' }));
+      stopping.abort(new AppError('CANCELLED', { message: 'this host is stopping' }));
       wake();
       for (const slot of slots.values()) {
         slot.cancelOpen.abort(stopping.signal.reason);

@@ -83,7 +83,7 @@ describe('the preconditions of a recovery', () => {
     ['a replica that has only just lost quorum', { lossTimer: lostFor(7_400) }, /only 7 s ago/],
     [
       'a replica with another operation in progress',
-      { findBlocker: () => 'restore 5f is in progress on this replica' },
+      { findBlocker: () => 'restore 5f is in progress on this host' },
       /restore 5f/,
     ],
     ['a replica whose read a majority just confirmed', { canReadWithQuorum: async () => true }, /confirmed a read/],

@@ -257,5 +257,5 @@ const describeCertificate = ({ key }: RecordWrite): RecordChange => ({
   kind: 'revoked-certificates',
   name: key.slice(key.lastIndexOf('/') + 1),
   action: 'revoked',
-  details: ['The certificate belongs to a replica or node that was removed.'],
+  details: ['The certificate belongs to a host that was removed.'],
 });

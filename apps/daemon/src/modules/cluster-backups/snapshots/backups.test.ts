@@ -62,14 +62,14 @@ describe('chooseSnapshotReplica', () => {
   it('uses the requested replica if it has a backup directory', () => {
     expect(choose([state('n1'), state('n2')], 'n1')).toBe('n1');
     expect(() => choose([state('n1'), state('n2', { dir: '' })], 'n2')).toThrow(
-      'n2 has not yet reported that it is ready to create backups; replicas that can create backups: n1',
+      'n2 has not yet reported that it is ready to create backups; hosts that can create backups: n1',
     );
   });
 
   it('throws if no reachable replica has a backup directory', () => {
-    expect(() => choose([state('n1', { dir: '' })])).toThrow('no replica has reported yet');
+    expect(() => choose([state('n1', { dir: '' })])).toThrow('no host has reported yet');
     expect(() => choose([state('n3')], null, reachableReplicas('n1'))).toThrow(
-      'is reachable; replicas that can create backups: n3',
+      'is reachable; hosts that can create backups: n3',
     );
   });
 });
@@ -130,7 +130,7 @@ describe('choosing a replica for an existing snapshot', () => {
     });
 
     it('throws if no replica has access or the snapshot is not in the object store', () => {
-      expect(() => choose([state('n1'), stateWithBucket('n4')])).toThrow('no reachable replica has access to s3:b');
+      expect(() => choose([state('n1'), stateWithBucket('n4')])).toThrow('no reachable host has access to s3:b');
       expect(() => choose([stateWithBucket('n2')], 'n1')).toThrow('n1 has no access to s3:b; replicas with access: n2');
       expect(() =>
         chooseFetchReplica(copies(['n1', true, 'verified']), {

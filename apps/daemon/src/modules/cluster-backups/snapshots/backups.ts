@@ -246,7 +246,7 @@ const requireSnapshot = async (deps: BackupsDeps, name: string, signal: AbortSig
   const [found] = await createSnapshotReader(deps, listByName)(signal);
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
-    message: `cluster backup ${name} was not found on any replica`,
+    message: `cluster backup ${name} was not found on any host`,
     hint: 'Run "quorate cluster backup list" to list the cluster backups.',
     data: { name },
   });
@@ -311,7 +311,7 @@ const throwCopyNotFound = async (
   const { copies } = await requireSnapshot(deps, name, signal);
   const locations = copies.map((copy) => copy.replica);
   throw new AppError('NOT_FOUND', {
-    message: `replica ${replica} has no copy of backup ${name}; copies exist on: ${locations.join(', ')}`,
+    message: `host ${replica} has no copy of backup ${name}; copies exist on: ${locations.join(', ')}`,
     data: { name, replicas: locations },
   });
 };

@@ -65,7 +65,7 @@ export const renewOwnership = async (deps: OwnerDeps, externalPass: ExternalPass
   // An unreadable file is from an interrupted write. If another cluster writes here, it will write a complete file.
   if (owner === null || knownNonces.length === 0 || knownNonces.includes(owner.nonce)) return writeNewNonce();
   const isOlder = owner.runsSinceMs < runsSinceMs;
-  const description = `replica ${owner.replica} of another cluster with the same cluster ID (running since ${formatTime(owner.runsSinceMs)}) is writing backups to ${current.place}`;
+  const description = `host ${owner.replica} of another cluster with the same cluster ID (running since ${formatTime(owner.runsSinceMs)}) is writing backups to ${current.place}`;
   // Overwrite the file, so that the newer cluster also detects the conflict.
   if (!isOlder) await writeNewNonce();
   await deps.onCompetingCluster({ place: current.place, message: description, isOlder }, externalPass);

@@ -161,5 +161,5 @@ export const fetchFromReplica =
 const requireReplicaUrl = ({ observer }: SnapshotContext, name: string): string => {
   const url = observer.feed.get().members.find((member) => member.name === name)?.replicaUrl ?? null;
   if (url !== null) return url;
-  throw new AppError('DAEMON_UNREACHABLE', { message: `the address of replica ${name} is unknown` });
+  throw new AppError('DAEMON_UNREACHABLE', { message: `the address of host ${name} is unknown` });
 };

@@ -27,7 +27,7 @@ export const chooseSnapshotReplica = (
   if (requested !== null) {
     if (candidates.some(({ replica }) => replica === requested)) return requested;
     throw notReadyError(
-      `replica ${requested} has not yet reported that it is ready to create backups${formatCandidates(candidates)}`,
+      `host ${requested} has not yet reported that it is ready to create backups${formatCandidates(candidates)}`,
     );
   }
   const replicasByName = new Map(replicas.map((candidate) => [candidate.name, candidate]));
@@ -45,8 +45,8 @@ export const chooseSnapshotReplica = (
   if (best !== undefined) return best.replica;
   throw notReadyError(
     candidates.length === 0
-      ? 'no replica has reported yet that it is ready to create backups'
-      : `none of the replicas that can create backups is reachable${formatCandidates(candidates)}`,
+      ? 'no host has reported yet that it is ready to create backups'
+      : `none of the hosts that can create backups is reachable${formatCandidates(candidates)}`,
   );
 };
 
@@ -62,7 +62,7 @@ export const chooseVerifyReplica = ({ name, copies: all }: Snapshot, requested: 
   if (requested !== null) {
     if (copies.some(({ replica }) => replica === requested)) return requested;
     throw new AppError('NOT_FOUND', {
-      message: `replica ${requested} has no copy of backup ${name}; copies exist on: ${holders}`,
+      message: `host ${requested} has no copy of backup ${name}; copies exist on: ${holders}`,
       data: { name },
     });
   }
@@ -102,7 +102,7 @@ export const chooseFetchReplica = (
   if (chosen !== undefined) return chosen.replica;
   const names = ranked.map(({ replica }) => replica).join(', ');
   throw new AppError('CONFLICT', {
-    message: `${requested === null ? 'no reachable replica has access' : `replica ${requested} has no access`} to ${locations.join(' or ')}${names === '' ? '' : `; replicas with access: ${names}`}`,
+    message: `${requested === null ? 'no reachable host has access' : `host ${requested} has no access`} to ${locations.join(' or ')}${names === '' ? '' : `; hosts with access: ${names}`}`,
     hint: 'Configure the object store for the whole cluster with "quorate cluster backup policy set --s3-endpoint …" or on the Cluster backups page.',
     data: { name },
   });
@@ -111,8 +111,8 @@ export const chooseFetchReplica = (
 /** Creates the `NOT_FOUND` error for a snapshot that exists only in an object store. */
 export const offSiteOnlyError = (name: string, copies: readonly { readonly replica: string }[]): AppError =>
   new AppError('NOT_FOUND', {
-    message: `backup ${name} is not on any replica; it is stored only in ${copies.map(({ replica }) => replica).join(', ')}`,
-    hint: `Download the backup to a replica first: quorate cluster backup import --from-object-store ${name} --wait`,
+    message: `backup ${name} is not on any host; it is stored only in ${copies.map(({ replica }) => replica).join(', ')}`,
+    hint: `Download the backup to a host first: quorate cluster backup import --from-object-store ${name} --wait`,
     data: { name },
   });
 
@@ -122,10 +122,10 @@ const compareRanks = (a: readonly number[], b: readonly number[]): number =>
 const formatCandidates = (candidates: readonly BackupState[]): string =>
   candidates.length === 0
     ? ''
-    : `; replicas that can create backups: ${candidates.map(({ replica }) => replica).join(', ')}`;
+    : `; hosts that can create backups: ${candidates.map(({ replica }) => replica).join(', ')}`;
 
 const notReadyError = (message: string): AppError =>
   new AppError('BACKUP_DIR_UNUSABLE', {
     message,
-    hint: 'A replica is ready to create backups shortly after it starts. Retry, or check "quorate cluster backup status".',
+    hint: 'A host is ready to create backups shortly after it starts. Retry, or check "quorate cluster backup status".',
   });

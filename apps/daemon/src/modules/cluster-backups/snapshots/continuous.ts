@@ -132,7 +132,7 @@ export const runContinuousBackup = async (deps: ContinuousDeps, parentPass: Exte
     throw error;
   } finally {
     controller.abort(
-      new AppError('CANCELLED', { message: 'this replica is no longer responsible for continuous backup' }),
+      new AppError('CANCELLED', { message: 'this host is no longer responsible for continuous backup' }),
     );
     await lock.release();
     await Promise.allSettled(running);
@@ -269,7 +269,7 @@ const uploadSegment = async (
   if (first === undefined || last === undefined) return;
   if (key === null)
     throw new AppError('CLUSTER_KEY_MISSING', {
-      message: 'this replica does not have the cluster key, which is required to encrypt continuous backup segments',
+      message: 'this host does not have the cluster key, which is required to encrypt continuous backup segments',
     });
   if (leaseExpiries.size > MAX_CACHED_LEASES) leaseExpiries.clear();
   const leases: Record<string, number> = {};

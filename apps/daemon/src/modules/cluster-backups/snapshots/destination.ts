@@ -71,7 +71,7 @@ export const runForEachDestination = (
       }
     },
   });
-  return () => stopping.abort(new AppError('STOPPING', { message: 'this replica is stopping' }));
+  return () => stopping.abort(new AppError('STOPPING', { message: 'this host is stopping' }));
 };
 
 /**

@@ -185,7 +185,7 @@ const encryptSecret = ({ clusterKey }: PolicyDeps, secret: string, use: 's3' | '
   if (key !== null) return key.cipher.encrypt(secret, policySecretContext(use));
   throw new AppError('CLUSTER_KEY_MISSING', {
     message:
-      'the backup policy was not changed, because this replica does not have the cluster key to encrypt its secrets',
+      'the backup policy was not changed, because this host does not have the cluster key to encrypt its secrets',
   });
 };
 
@@ -198,7 +198,7 @@ export const decryptPolicySecret = (clusterKey: () => ClusterKey | null, text: s
   const key = clusterKey();
   if (key !== null) return key.cipher.decrypt(text, policySecretContext(use)).toString('utf8');
   throw new AppError('CLUSTER_KEY_MISSING', {
-    message: 'cannot decrypt a backup setting, because this replica does not have the cluster key',
+    message: 'cannot decrypt a backup setting, because this host does not have the cluster key',
   });
 };
 
@@ -240,7 +240,7 @@ const getPingHost = (clusterKey: () => ClusterKey | null, encrypted: string): st
   try {
     return new URL(decryptPolicySecret(clusterKey, encrypted, 'ping')).host;
   } catch {
-    return 'unknown on this replica';
+    return 'unknown on this host';
   }
 };
 

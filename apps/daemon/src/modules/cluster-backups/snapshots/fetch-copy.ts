@@ -81,7 +81,7 @@ export const fetchCopy = async (
   });
   if (!(await existsLocally()))
     throw new AppError('CONFLICT', {
-      message: `backup ${name} was deleted from this replica during the download`,
+      message: `backup ${name} was deleted from this host during the download`,
       hint: 'Fetch the backup again.',
     });
   return { name, bytes: sizeBytes, isNew: true };

@@ -208,7 +208,7 @@ export const createFetchHandler =
     const { s3, retention: newest } = context.backupPolicy.now();
     if (s3 === undefined)
       throw new AppError('CONFLICT', {
-        message: `no object store is configured for the cluster or on replica ${context.self().name}`,
+        message: `no object store is configured for the cluster or on host ${context.self().name}`,
         data: { isFinal: true },
       });
     const retention = { newest, hourly: 0, daily: 0, weekly: 0, monthly: 0 };
@@ -296,7 +296,7 @@ const requireClusterKey = ({ clusterKey }: SnapshotContext) => {
   const key = clusterKey();
   if (key !== null) return key;
   throw new AppError('CLUSTER_KEY_MISSING', {
-    message: 'the backup was not uploaded, because this replica does not have the cluster key to encrypt it',
+    message: 'the backup was not uploaded, because this host does not have the cluster key to encrypt it',
   });
 };
 
@@ -369,7 +369,7 @@ const readConfiguredFile = (key: keyof S3Config, path: string): Promise<string> 
   readFile(path, 'utf8').catch((cause: unknown) => {
     throw new AppError('OBJECT_STORE_DENIED', {
       message: `cannot read ${path}`,
-      hint: `Check workers.backup.s3.${key} in the configuration of this replica.`,
+      hint: `Check workers.backup.s3.${key} in the configuration of this host.`,
       cause,
     });
   });

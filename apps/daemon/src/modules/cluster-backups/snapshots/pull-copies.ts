@@ -107,7 +107,7 @@ export const pullSnapshot = async (deps: PullDeps, source: CopySource, signal: A
     ownsTemporary = !isFileExistsError(error);
     if (ownsTemporary) throw toDirFailure(error, dir);
     throw new AppError('CONFLICT', {
-      message: `backup ${source.name} is already being transferred to replica ${replica}`,
+      message: `backup ${source.name} is already being transferred to host ${replica}`,
       cause: error,
     });
   } finally {

@@ -231,7 +231,7 @@ const withRetentionAdvice = async (error: AppError, deps: SnapshotCreatorDeps): 
     retention: policy.retention,
     setIn: explicitKeys,
   });
-  const purge = 'Deleted backups keep their space until you run "quorated backup purge --cluster" on the replica.';
+  const purge = 'Deleted backups keep their space until you run "quorated backup purge --cluster" on the host.';
   const hint = deps.deletedFiles.hasRecoveryPeriod ? `${advice} ${purge}` : advice;
   return new AppError('DISK_FULL', { message: error.message, hint, cause: error.cause, data: error.data });
 };

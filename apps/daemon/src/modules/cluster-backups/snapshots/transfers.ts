@@ -101,7 +101,7 @@ export const openForPeer = async (
 ): Promise<{ readonly stream: Readable; readonly sizeBytes: number }> => {
   const file = await readSnapshot(dir, name);
   if (file !== null) return { stream: openLocalFile(dir, file, null), sizeBytes: file.sizeBytes };
-  throw new AppError('NOT_FOUND', { message: `this replica has no copy of backup ${name}`, data: { name } });
+  throw new AppError('NOT_FOUND', { message: `this host has no copy of backup ${name}`, data: { name } });
 };
 
 /** Chunks are large because each read costs an event loop iteration and a thread pool task. */
@@ -134,7 +134,7 @@ const findSource = async (
   if (file !== null) return { ...file, open: (range) => openLocalFile(dir, file, range) };
   const copies = (await store.list(signal)).filter((found) => found.name === name && found.replica !== replica);
   if (copies.length === 0)
-    throw new AppError('NOT_FOUND', { message: `cluster backup ${name} was not found on any replica`, data: { name } });
+    throw new AppError('NOT_FOUND', { message: `cluster backup ${name} was not found on any host`, data: { name } });
   if (copies.every((copy) => isOffSite(copy.replica))) throw offSiteOnlyError(name, copies);
   const reachable = new Set(replicas().flatMap((member) => (member.isReachable ? [member.name] : [])));
   for (const { replica: from, record } of copies) {
@@ -146,7 +146,7 @@ const findSource = async (
   }
   const holders = copies.flatMap((copy) => (isOffSite(copy.replica) ? [] : [copy.replica]));
   throw new AppError('SNAPSHOT_NOT_LOCAL', {
-    message: `replica ${replica} has no copy of backup ${name}, and the replicas that have a copy are not responding: ${holders.join(', ')}`,
+    message: `host ${replica} has no copy of backup ${name}, and the hosts that have a copy are not responding: ${holders.join(', ')}`,
     data: { name, replicas: holders },
   });
 };
@@ -206,7 +206,7 @@ const receive = async (
     // The temporary file belongs to a concurrent upload, so do not delete it.
     if (isFileExistsError(error))
       throw new AppError('CONFLICT', {
-        message: `${name} is already being uploaded to replica ${replica}`,
+        message: `${name} is already being uploaded to host ${replica}`,
         cause: error,
       });
     await rm(temporary, { force: true }).catch(() => undefined);
@@ -240,7 +240,7 @@ const incompleteUploadError = (name: string, cause: unknown): AppError =>
 
 const nameTakenError = ({ replica }: TransferDeps, name: string): AppError =>
   new AppError('CONFLICT', {
-    message: `replica ${replica} already has a backup named ${name}`,
+    message: `host ${replica} already has a backup named ${name}`,
     hint: 'Delete the existing backup first, or import the file under a different name.',
     data: { name },
   });

@@ -123,8 +123,7 @@ export const createSnapshotFileKey = (
   const key = clusterKey();
   if (key !== null) return deriveSnapshotKey(key);
   throw new AppError('CLUSTER_KEY_MISSING', {
-    message:
-      'no backup was created, because backup encryption is enabled and this replica does not have the cluster key',
+    message: 'no backup was created, because backup encryption is enabled and this host does not have the cluster key',
   });
 };
 

@@ -48,7 +48,7 @@ export const sendAlert = async (delivery: AlertDelivery, externalPass: ExternalP
   }
 };
 
-const DEFAULT_HINT = 'Check the URL of the alert channel, and make sure that every replica can reach it.';
+const DEFAULT_HINT = 'Check the URL of the alert channel, and make sure that every control plane host can reach it.';
 
 /**
  * Returns a hint about which email setting to check, based on nodemailer's error code. The error message already

@@ -290,7 +290,7 @@ const toActiveMutes = (mutes: readonly MuteRecord[], nowMs: number): Mute[] =>
 const requireCipher = ({ clusterKey }: AlertsContext) => {
   const key = clusterKey();
   if (key === null)
-    throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
+    throw new AppError('CLUSTER_KEY_MISSING', { message: 'this host does not have the cluster key yet' });
   return key.cipher;
 };
 

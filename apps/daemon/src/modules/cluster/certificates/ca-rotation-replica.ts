@@ -127,7 +127,7 @@ const changeIssuer = async (deps: ReplicaCaRotationDeps, rotation: CaRotation): 
   // No replica may present a certificate that another one does not trust. The planner guarantees this, and this check
   // is a safeguard.
   if (!deps.trusted.includes(next.fingerprint))
-    throw new AppError('CONFLICT', { message: 'this replica does not trust the new CA until it restarts' });
+    throw new AppError('CONFLICT', { message: 'this host does not trust the new CA until it restarts' });
   await addFormerCas(deps.files.certFile, [rotation.from.fingerprint]);
   await replaceClusterCa(deps.files, next);
   deps.failpoint('ca-rotation:replaced');

@@ -30,7 +30,7 @@ export const createCaRotationStore = (etcd: RecordsEtcd) => {
      */
     planStart: async (signal: AbortSignal): Promise<Txn> => {
       if ((await etcd.get(keys.admission, { signal })) !== null)
-        throw new AppError('CONFLICT', { message: 'cannot start the CA rotation, because a replica is joining' });
+        throw new AppError('CONFLICT', { message: 'cannot start the CA rotation, because a host is joining' });
       return {
         compares: [{ kind: 'create-revision', key: keys.admission, equals: 0n }],
         then: [{ kind: 'delete', key: REPORTS.prefix, through: `${REPORTS.prefix}\u{10ffff}` }],

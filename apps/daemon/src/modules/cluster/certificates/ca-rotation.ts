@@ -127,7 +127,7 @@ const defineCaRotation = ({ store, members, follow }: CaRotationDeps): Operation
     // Replicas with different CAs must never be left as they are.
     isFinalError: () => false,
     steps: {
-      'trust-both': { title: 'distributing the new CA to all replicas', run },
+      'trust-both': { title: 'distributing the new CA to all control plane hosts', run },
       issue: { title: 'issuing certificates from the new CA', cancel: 'never', run },
       'drop-old': { title: 'removing the old CA', cancel: 'never', run },
       'roll-back': { title: 'removing the new CA', run },
@@ -153,11 +153,11 @@ const requireStartable = ({ ca, members, joins }: CaRotationDeps, confirm: strin
       hint: 'Confirm with the fingerprint of the current CA.',
     });
   if (ca().keyPem === null)
-    throw new AppError('CA_KEY_MISSING', { message: 'this replica does not have the CA private key' });
+    throw new AppError('CA_KEY_MISSING', { message: 'this host does not have the CA private key' });
   const blockingMembers = members().filter(({ isVoter, isReady }) => !isVoter || !isReady);
   if (joins() > 0 || blockingMembers.length > 0 || members().length === 0)
     throw new AppError('CONFLICT', {
-      message: `the CA can be rotated only when all members are reachable voters and no replica is joining${blockingMembers.length > 0 ? `; check ${blockingMembers.map(({ name, id }) => name || id).join(', ')}` : ''}`,
-      hint: 'Start all replicas, wait for joins to finish and for slow replicas to recover, and retry.',
+      message: `the CA can be rotated only when all members are reachable voters and no host is joining${blockingMembers.length > 0 ? `; check ${blockingMembers.map(({ name, id }) => name || id).join(', ')}` : ''}`,
+      hint: 'Start all control plane hosts, wait for joins to finish and for slow hosts to recover, and retry.',
     });
 };

@@ -108,7 +108,7 @@ export const readKeyLine = async (file: string, keyId: string): Promise<string |
 const requireLocalKeys = async (file: string): Promise<StoredClusterKey> => {
   const stored = await readClusterKey(file);
   if (stored === null)
-    throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
+    throw new AppError('CLUSTER_KEY_MISSING', { message: 'this host does not have the cluster key yet' });
   return stored;
 };
 
@@ -122,7 +122,7 @@ const saveKeys = async ({ file, use }: KeyRotationDeps, keys: StoredClusterKey):
 const createNextKey = async (deps: KeyRotationDeps) => {
   if (deps.members().some(({ role }) => role === 'learner'))
     throw new AppError('CONFLICT', {
-      message: 'cannot rotate the cluster key while a replica is joining; retry after the replica has become a voter',
+      message: 'cannot rotate the cluster key while a host is joining; retry after the host has become a voter',
     });
   const current = await requireLocalKeys(deps.file);
   const next = createClusterKey();

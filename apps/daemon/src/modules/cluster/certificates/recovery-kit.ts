@@ -135,11 +135,11 @@ const readKitSources = async ({ files, cluster }: RecoveryKitDeps): Promise<KitS
   const clusterKey = await readClusterKey(files.clusterKeyFile);
   if (ca === null || ca.keyPem === null)
     throw new AppError('CA_KEY_MISSING', {
-      message: 'cannot create a recovery kit, because this replica does not have the CA private key',
+      message: 'cannot create a recovery kit, because this host does not have the CA private key',
     });
   if (clusterKey === null)
     throw new AppError('CLUSTER_KEY_MISSING', {
-      message: 'cannot create a recovery kit, because this replica does not have the cluster key',
+      message: 'cannot create a recovery kit, because this host does not have the cluster key',
     });
   const caCert = await readFile(files.ca.certFile, 'utf8');
   const formerCas = [...(await readFormerCas(files.ca.certFile))];

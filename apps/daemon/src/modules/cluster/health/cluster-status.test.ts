@@ -152,7 +152,7 @@ describe('the quorum', () => {
     expect(status.quorum).toMatchObject({ hasQuorum: true, reachable: 3, summary: 'survives 1 more failure' });
     expect(status.members.map(({ phase }) => phase)).toEqual(['ready', 'slow', 'slow']);
     expect(status.healthChecks).toMatchObject([
-      { code: 'REPLICAS_SLOW', title: 'Several replicas are responding slowly: n-b, n-c.' },
+      { code: 'REPLICAS_SLOW', title: 'Several hosts are responding slowly: n-b, n-c.' },
     ]);
   });
 

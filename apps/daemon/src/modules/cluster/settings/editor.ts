@@ -131,7 +131,7 @@ const requireFreeAddresses = async (
         [...peerUrls, replicaUrl ?? ''].some((url) => canonicalAddress(parsePlainUrl(url)?.host ?? '') === address),
       );
     const fail = (reason: string) => invalidSettingsError([{ key: 'virtual_ip.address', reason }]);
-    if (owner !== undefined) throw fail(`must be unused, but ${address} is the address of replica ${owner.name}`);
+    if (owner !== undefined) throw fail(`must be unused, but ${address} is the address of host ${owner.name}`);
     const probe = await dialBack({ host: address, port, nonce: null, timeoutMs: PROBE_TIMEOUT_MS, signal });
     if (probe.ok || probe.reason === 'refused') throw fail(`must be unused, but a host responds at ${address}`);
   }

@@ -198,7 +198,7 @@ const resolveSettings = (hostConfig: Config, { record, overrides, key: clusterKe
   for (const [key, ciphertext] of Object.entries(record?.secrets ?? {})) {
     if (key in overrides) continue;
     try {
-      if (clusterKey === null) failures.push({ key, reason: 'this replica does not have the cluster key' });
+      if (clusterKey === null) failures.push({ key, reason: 'this host does not have the cluster key' });
       else values[key] = clusterKey.cipher.decrypt(ciphertext, settingSecretContext(key)).toString('utf8');
     } catch (error) {
       failures.push({ key, reason: toAppError(error).message });

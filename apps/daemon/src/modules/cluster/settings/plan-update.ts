@@ -82,6 +82,6 @@ const requireKey = (clusterKey: PlanDeps['clusterKey']): ClusterKey => {
   const key = clusterKey();
   if (key !== null) return key;
   throw new AppError('CLUSTER_KEY_MISSING', {
-    message: 'no setting was changed, because this replica does not have the cluster key to encrypt secrets',
+    message: 'no setting was changed, because this host does not have the cluster key to encrypt secrets',
   });
 };

@@ -32,8 +32,8 @@ export const createUpgradeService = (context: UpgradeContext, deps: UpgradeDeps)
   const isServing = (): boolean => context.isServing() && context.access.getBlockReason() === null;
   /** Reports this replica's versions. Throws the reason if the replica is not ready, or would not start again. */
   const programs = async (signal: AbortSignal): Promise<Programs> => {
-    if (!isServing()) throw new AppError('NOT_SAFE', { message: 'the replica is starting or stopping' });
-    if (!(await context.isAgentReady())) throw new AppError('NOT_SAFE', { message: 'its node agent is not ready' });
+    if (!isServing()) throw new AppError('NOT_SAFE', { message: 'the host is starting or stopping' });
+    if (!(await context.isAgentReady())) throw new AppError('NOT_SAFE', { message: 'its agent is not ready' });
     await deps.mayRestart();
     const { binary, version } = await deps.requireCompatibleEtcd();
     const next = await program.readNewVersion(signal);

@@ -266,7 +266,7 @@ async function* read(
 ): AsyncGenerator<Uint8Array> {
   const blob = await getBlob(deps, sha256);
   if (blob === null || blob.state === 'corrupt' || blob.bytes < to)
-    throw new AppError('NOT_FOUND', { message: 'this replica does not have the requested part of the file' });
+    throw new AppError('NOT_FOUND', { message: 'this host does not have the requested part of the file' });
   const isPart = blob.state === 'part';
   const hash = !isPart && from === 0 && to === blob.bytes ? createHash('sha256') : null;
   const handle = await open(join(deps.dir, isPart ? `${sha256}.part` : sha256));
@@ -281,7 +281,7 @@ async function* read(
       if (bytesRead === 0 || (position === to && hash !== null && hash.digest('hex') !== sha256)) {
         if (!isPart) await quarantine(deps, sha256);
         throw new AppError('FILE_CORRUPT', {
-          message: "this replica's copy of the file is corrupt and will be replaced with a copy from another replica",
+          message: "this host's copy of the file is corrupt and will be replaced with a copy from another host",
         });
       }
       yield chunk.subarray(0, bytesRead);

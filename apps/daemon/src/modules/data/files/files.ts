@@ -303,7 +303,7 @@ const requireLimits = ({ config }: FilesDeps, requested: UploadRequest, { files 
   if (sizeBytes > maxBytes)
     throw new AppError('PAYLOAD_TOO_LARGE', {
       message: `file ${name} (${formatBytes(sizeBytes)}) exceeds the maximum file size of ${formatBytes(maxBytes)}`,
-      hint: 'Increase files.max_bytes on every replica.',
+      hint: 'Increase files.max_bytes on every control plane host.',
     });
   const sameChecksum = files.find((candidate) => candidate.sha256 === sha256 && candidate.sizeBytes !== sizeBytes);
   if (sameChecksum !== undefined)
@@ -320,7 +320,7 @@ const requireLimits = ({ config }: FilesDeps, requested: UploadRequest, { files 
   if (neededBytes > quotaBytes)
     throw new AppError('QUOTA_EXCEEDED', {
       message: `the upload would exceed the file quota: ${formatBytes(neededBytes)} required in total, ${formatBytes(quotaBytes)} allowed`,
-      hint: 'Delete files with "quorate file delete", or increase files.quota_bytes in the configuration of every replica.',
+      hint: 'Delete files with "quorate file delete", or increase files.quota_bytes in the configuration of every control plane host.',
       data: { neededBytes, quotaBytes },
     });
 };
@@ -336,7 +336,7 @@ const requireDiskSpace = (requested: FileContent, replicas: readonly ReplicaHold
   );
   throw new AppError('DISK_FULL', {
     message: `file ${requested.name} requires ${formatBytes(requested.sizeBytes)} of disk space on a majority of the voters, but ${fullReplicas.join(', ')}`,
-    hint: 'Delete files, or free up disk space on these replicas.',
+    hint: 'Delete files, or free up disk space on these hosts.',
   });
 };
 

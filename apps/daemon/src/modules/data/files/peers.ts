@@ -102,6 +102,6 @@ export const describeFile = (file: FileRecord, reports: readonly ReplicaHoldings
 /** Creates the `FILE_UNAVAILABLE` error for content that no reachable replica has. */
 export const fileUnavailableError = ({ name }: FileContent, missingPart = 'a complete copy'): AppError =>
   new AppError('FILE_UNAVAILABLE', {
-    message: `no reachable replica has ${missingPart} of file ${name}`,
+    message: `no reachable host has ${missingPart} of file ${name}`,
     data: { name },
   });

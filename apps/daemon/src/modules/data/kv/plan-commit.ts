@@ -110,6 +110,6 @@ const addsData = ({ value }: KvChange, current: StoredEntry | null): boolean =>
 const quotaExceeded = (neededBytes: number, quotaBytes: number): AppError =>
   new AppError('QUOTA_EXCEEDED', {
     message: `the write would exceed the key-value store quota: ${formatBytes(neededBytes)} required in total, ${formatBytes(quotaBytes)} allowed`,
-    hint: 'Delete keys with "quorate kv delete", or increase kv.quota_bytes in the configuration of every replica.',
+    hint: 'Delete keys with "quorate kv delete", or increase kv.quota_bytes in the configuration of every control plane host.',
     data: { neededBytes, quotaBytes },
   });

@@ -54,8 +54,8 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
       if (chars <= INITIAL_MESSAGE_LIMITS.small) return all;
       if ([...charsByStream.values()].reduce((sum, size) => sum + size, chars) > INITIAL_MESSAGE_LIMITS.total)
         throw new AppError('RATE_LIMITED', {
-          message: 'this replica is already serving too many watches on large key ranges',
-          hint: 'Watch a more specific prefix, or connect to another replica.',
+          message: 'this host is already serving too many watches on large key ranges',
+          hint: 'Watch a more specific prefix, or connect to another host.',
         });
       charsByStream.set(signal, chars);
       return all;
@@ -112,7 +112,7 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
       () =>
         stop.abort(
           new AppError('NO_QUORUM', {
-            message: 'the watch was closed, because this replica has lost quorum and would miss changes',
+            message: 'the watch was closed, because this host has lost quorum and would miss changes',
           }),
         ),
       () => undefined,

@@ -241,7 +241,7 @@ describe('a VM with a device', () => {
     await expect(create('a', { ha: true })).rejects.toThrow('cannot have both high availability and the device gpu');
     await create('a', { node: 'n2' });
     await settle('a');
-    const pinned = 'must stay on node n2, because it has the device gpu';
+    const pinned = 'must stay on host n2, because it has the device gpu';
     await expect(vms.planMigration({ name: 'a' }, signal)).rejects.toThrow(pinned);
     expect((await planDrain('n2', signal)).vms).toMatchObject([
       { method: 'stop', reason: expect.stringContaining(pinned) },

@@ -42,7 +42,7 @@ const readReservations = async (
   if (unreadableVm !== undefined && unreadableDevice !== undefined)
     throw new AppError('RECORD_UNREADABLE', {
       message: `the reserved disks of host ${host} are unknown, because the records of VM ${unreadableVm} and device ${unreadableDevice} are unreadable`,
-      hint: 'Upgrade all replicas to the same version. If the error persists, report it as a bug.',
+      hint: 'Upgrade all control plane hosts to the same version. If the error persists, report it as a bug.',
     });
   const assigned = vms
     .find('node', host)

@@ -48,7 +48,7 @@ const requireReadableVms = (action: string, { unreadable: [vm] }: VmInventory): 
   if (vm === undefined) return;
   throw new AppError('IN_USE', {
     message: `cannot ${action}, because it may be used by VM ${vm}, whose record is unreadable`,
-    hint: 'Upgrade all replicas to the same version. If the record stays unreadable, report it as a bug.',
+    hint: 'Upgrade all control plane hosts to the same version. If the record stays unreadable, report it as a bug.',
   });
 };
 
@@ -110,7 +110,7 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
     for (const node of new Set(spec.mappings.filter(isNew).map((mapping) => mapping.node))) {
       if (findHost(await listHosts(signal), node).node === null)
         throw new AppError('INVALID_INPUT', {
-          message: `host ${node} is not a node, so it cannot run VMs`,
+          message: `host ${node} is not set up to run VMs`,
           hint: 'Run "sudo quorated node enable" on that host.',
         });
       const mappings = listMappings(definitions, node);

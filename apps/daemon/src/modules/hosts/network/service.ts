@@ -96,11 +96,11 @@ export const createHostNetworksService = (deps: ChangeDeps & Pick<ServiceContext
       start(mutation, 'connection of VMs to the LAN', async () => {
         const { plans, connected, blocked } = await planLan(lan, mutation.signal);
         const reasons = blocked.map(({ host, reason }) => `${host}: ${reason}`);
-        if (plans.length + connected.length + blocked.length === 0) reasons.push('the cluster has no nodes');
+        if (plans.length + connected.length + blocked.length === 0) reasons.push('the cluster has no hosts');
         if (reasons.length > 0)
           throw new AppError('HOST_NETWORK_INVALID', {
             message: `cannot connect VMs to the LAN: ${reasons.slice(0, 5).join('; ')}`,
-            hint: `Nothing was changed. Fix the cause, or create the bridge ${lan.bridge} on those nodes with their own tools.`,
+            hint: `Nothing was changed. Fix the cause, or create the bridge ${lan.bridge} on those hosts with their own tools.`,
           });
         const hosts = plans.map(({ host }) => host);
         return { hosts, change: { lanBridge: lan.bridge }, network: lan.network, timeoutSeconds };

@@ -46,7 +46,7 @@ const DELETE_BATCH_SIZE = 50;
 const LOG_TIMEOUT_MS = 5_000;
 const FREE_SPACE_MAX_AGE_MS = 10_000;
 const ALIVE = { status: 'true', reason: 'HeartbeatReceived', message: '' } as const;
-const SILENT = { status: 'false', reason: 'HeartbeatMissed', message: 'The node does not send heartbeats.' } as const;
+const SILENT = { status: 'false', reason: 'HeartbeatMissed', message: 'The host does not send heartbeats.' } as const;
 
 /** Returns the changed record and the event that reports the change, or null if there is nothing to change. */
 type SchedulingChange = (record: NodeRecord) => { readonly record: NodeRecord; readonly type: EventType } | null;
@@ -152,8 +152,8 @@ const setTrust = async (
     if (isTrusted === trusted) return null;
     if (isReplica)
       throw new AppError('CONFLICT', {
-        message: `node ${name} is a replica, and replicas are always trusted, because they hold the cluster's keys`,
-        hint: 'To move the maintenance of backups away from the replicas, trust another node.',
+        message: `host ${name} is part of the control plane and is always trusted, because it holds the cluster's keys`,
+        hint: 'To move the maintenance of backups away from the control plane hosts, trust another host.',
       });
     audit.change({ before: { trusted: isTrusted }, after: { trusted } });
     const type = trusted ? 'node.trusted' : 'node.untrusted';
@@ -226,18 +226,18 @@ const listContents = async (
   return [
     {
       names: vms,
-      problem: `${name} still hosts these VMs`,
+      problem: `${name} still has these VMs`,
       remedy: `Migrate the VMs with "quorate host maintenance --vms-only ${name}", or delete them.`,
     },
     {
       names: backedUp,
       problem: `${name} stores the only copy of backups of these VMs`,
-      remedy: `Create new VM backups in another location, then delete the backups on this node (see "quorate backup list"). ${getDeletedBackupsHint(deadlinesMs)}`,
+      remedy: `Create new VM backups in another location, then delete the backups on this host (see "quorate backup list"). ${getDeletedBackupsHint(deadlinesMs)}`,
     },
     {
       names: await imagesOnlyOn(name, signal),
       problem: `${name} may store the only copy of these images`,
-      remedy: 'Copy each image to another node with "quorate image copy", or delete it.',
+      remedy: 'Copy each image to another host with "quorate image copy", or delete it.',
     },
   ].flatMap(({ names, problem, remedy }) =>
     names.length === 0 ? [] : [{ text: `${problem}: ${formatNames(names)}`, remedy }],
@@ -263,8 +263,8 @@ const deleteNode = async (
   const { actor, audit, signal } = mutation;
   if (force && confirm !== name)
     throw new AppError('CONFIRMATION_REQUIRED', {
-      message: `force-deleting node ${name} removes its VMs from the cluster, powers off its HA VMs, and requires confirmation`,
-      hint: 'Send the request again with "confirm" set to the name of the node.',
+      message: `force-deleting host ${name} removes its VMs from the cluster, powers off its HA VMs, and requires confirmation`,
+      hint: 'Send the request again with "confirm" set to the name of the host.',
     });
   const vmsStore = createVmsStore(deps.resources);
   /** Deletes one batch of the node's VMs, and the node together with the last batch. Returns all deleted VMs. */
@@ -276,8 +276,8 @@ const deleteNode = async (
       const { publicKeyPem } = record;
       if (publicKeyPem === null && record.isAlive)
         throw new AppError('CONFLICT', {
-          message: `cannot delete node ${name}, because it is also a replica and would immediately register again`,
-          hint: `To remove the whole host, run "quorate host remove ${name}". To keep its replica, set node.enabled: false in its configuration, and restart it.`,
+          message: `cannot delete host ${name}, because it is part of the control plane and would immediately register again`,
+          hint: `To remove the whole host, run "quorate host remove ${name}". To keep its host, set node.enabled: false in its configuration, and restart it.`,
         });
       const { vms, allocationGuard } = await vmsStore.inventory(signal);
       const vmNames = vms.filter((vm) => vm.value.node === name).map((vm) => vm.value.spec.name);

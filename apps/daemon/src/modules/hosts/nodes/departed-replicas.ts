@@ -105,7 +105,7 @@ export const removeDepartedNode = async (
     if (isInUse || images.length > 0 || members.some((other) => other.name === name)) return null;
     await requireNoStorage(name, signal, { isForced: true });
     const event = await events.toPut(
-      { type: 'node.removed', subject: name, detail: 'The node was removed because its replica left the cluster' },
+      { type: 'node.removed', subject: name, detail: 'The host was removed because its host left the cluster' },
       signal,
     );
     // The allocation guard fails the transaction if a VM was placed in the meantime.

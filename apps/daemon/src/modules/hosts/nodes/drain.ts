@@ -49,7 +49,7 @@ export const registerDrain = (deps: DrainDeps) => {
       await deps.drains.requireDrainConsent(input, mutation.signal);
       await deps.nodes.markDrained(name, mutation);
       return {
-        title: `drain of ${name}`,
+        title: `evacuation of ${name}`,
         data: { name, allowDowntime, confirmed, round: 0, jobs: [], hadBusyVms: false, failures: {} },
       };
     });
@@ -60,7 +60,7 @@ export const registerDrain = (deps: DrainDeps) => {
 const defineDrain = (deps: DrainDeps): OperationDefinition<Drain> => {
   const startRound: Step<Drain>['run'] = async ({ data, startedBy }, { signal }) => {
     if ((await deps.nodes.get(data.name, signal)).status.state !== 'maintenance')
-      return { kind: 'finish', state: 'canceled', notes: ['The node was uncordoned.'] };
+      return { kind: 'finish', state: 'canceled', notes: ['The host accepts VMs again.'] };
     const { vms, tasks } = await deps.drains.drain(data, actAs(startedBy, signal));
     const jobs = tasks.map(({ name, jobId }) => ({ name, jobId }));
     const failures = Object.fromEntries(
@@ -96,14 +96,14 @@ const defineDrain = (deps: DrainDeps): OperationDefinition<Drain> => {
         : { kind: 'wait', detail: `these VMs are busy: ${formatNames(busy)}` };
     const unfinished = vms.filter((vm) => vm.isRunning || vm.isBusy || failures[vm.name] !== undefined);
     const stopped =
-      vms.length === 0 ? [] : [`These stopped VMs stay on the node: ${vms.map((vm) => vm.name).join(', ')}.`];
+      vms.length === 0 ? [] : [`These stopped VMs stay on the host: ${vms.map((vm) => vm.name).join(', ')}.`];
     if (unfinished.length === 0)
-      return { kind: 'finish', notes: [`Node ${name} is in maintenance mode, and runs no VMs.`, ...stopped] };
+      return { kind: 'finish', notes: [`Host ${name} is in maintenance mode, and runs no VMs.`, ...stopped] };
     const reasons = unfinished.map((vm) => `${vm.name} (${failures[vm.name] ?? vm.reason ?? 'not migrated yet'})`);
     return {
       kind: 'fail',
       code: 'DRAIN_INCOMPLETE',
-      message: `these VMs remain on node ${name}: ${reasons.join('; ')}`,
+      message: `these VMs remain on host ${name}: ${reasons.join('; ')}`,
     };
   };
   return {
@@ -114,7 +114,7 @@ const defineDrain = (deps: DrainDeps): OperationDefinition<Drain> => {
     steps: {
       start: { title: 'starting the migrations', timeoutMs: TIMEOUT_MS, run: startRound },
       migrate: { title: 'waiting for the VMs to leave', timeoutMs: TIMEOUT_MS, run: waitForJobs },
-      check: { title: 'checking the node', timeoutMs: TIMEOUT_MS, run: checkNode },
+      check: { title: 'checking the host', timeoutMs: TIMEOUT_MS, run: checkNode },
     },
   };
 };

@@ -182,7 +182,7 @@ const markVacant = async (deps: Deps, name: string, signal: AbortSignal): Promis
   const plan: PlanWrite<NodeRecord> = async (found) => {
     if (found === null || found.value.isVacant) return null;
     const { isAlive, overlay, publicKeyPem } = found.value;
-    if (isAlive) throw new AppError('HOST_ONLINE', { message: `node ${name} still sends heartbeats` });
+    if (isAlive) throw new AppError('HOST_ONLINE', { message: `host ${name} still sends heartbeats` });
     const serials = publicKeyPem === null ? [] : [serialForKey(publicKeyPem)];
     // Without its identity, the old host also loses its tunnels to the other nodes.
     const changes = { isVacant: true, isCordoned: true, overlay: overlay && { ...overlay, identity: null } };

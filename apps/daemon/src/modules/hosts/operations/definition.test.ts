@@ -115,7 +115,7 @@ describe('the restart of the replicas', () => {
       member.phase = minutes === 30 ? 'unreachable' : 'ready';
       expect(await runAt(minutes)).toMatchObject({ state: 'running' });
     }
-    expect((await runAt(50)).failure?.message).toMatch(/r0 is restarting.*Do not restart or reboot the other replicas/);
+    expect((await runAt(50)).failure?.message).toMatch(/r0 is restarting.*Do not restart or reboot the other hosts/);
   });
 
   it('restarts a replica only while it is selected, the checks pass and the upgrade is not canceled', async () => {

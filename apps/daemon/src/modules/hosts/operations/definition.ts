@@ -103,7 +103,8 @@ const runOnCurrentHost = async (
 const decideWithoutHost = (record: HostOperation): StepOutcome => {
   if (record.kind !== 'upgrade' || record.isCanceled || !isAtLastHost(record))
     return { kind: 'finish', state: 'skipped', notes: ['The host has left the cluster.'] };
-  const message = 'the host has left the cluster before the replicas were upgraded. Cancel, and upgrade again.';
+  const message =
+    'the host has left the cluster before the control plane hosts were upgraded. Cancel, and upgrade again.';
   return { kind: 'fail', message };
 };
 

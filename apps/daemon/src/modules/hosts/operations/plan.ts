@@ -107,7 +107,8 @@ export const planOperation = async (
     if (problem === null) {
       const { drain, ...safety } = await checkHost(deps, host, signal);
       const isStranded = host.node?.state === 'maintenance' && drain.some(({ method }) => method === 'stop');
-      const stranded = 'The node is drained, so a stopped VM could not start there again. Uncordon the node first.';
+      const stranded =
+        'The host is in maintenance, so a stopped VM could not start there again. End the maintenance first.';
       hosts.push({
         ...common,
         ...safety,

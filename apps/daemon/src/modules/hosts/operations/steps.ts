@@ -150,7 +150,7 @@ const prepare: Step = async (deps, input) => {
   await markReplica(deps, input);
   const hasOtherVoter = deps.observer.feed.get().quorum.voters > 1;
   if (host.member?.isLeader && hasOtherVoter && deps.clock.now() - visit.stepAtMs < HAND_OVER_MS)
-    return { kind: 'wait', detail: 'waiting for another replica to become the leader' };
+    return { kind: 'wait', detail: 'waiting for another host to become the leader' };
   const obstacle = await confirmSafety(deps, input);
   if (obstacle !== null) return obstacle;
   if (record.kind === 'reboot') return toReboot(deps, input);
@@ -206,15 +206,15 @@ const findMissingState = (
   { name, member, node }: ClusterHost,
   { record, visit }: StepInput,
 ): string | null => {
-  if (member !== null && !isUp(member)) return `the replica is ${member.phase}`;
+  if (member !== null && !isUp(member)) return `the control plane host is ${member.phase}`;
   if (node === null) return null;
-  if (!node.isAlive || !deps.links.connectedNodes().includes(name)) return 'the node is not connected';
+  if (!node.isAlive || !deps.links.connectedNodes().includes(name)) return 'the host is not connected';
   // The package restarts the agent of a node. The agent of a replica restarts with the replica.
   if (record.kind === 'upgrade' && member === null && node.quorateVersion !== record.version)
     return `the agent runs Quorate ${node.quorateVersion}`;
   const accel = visit.before?.accel ?? null;
-  if (accel !== null && !node.qemuVersion) return 'QEMU does not work on the node';
-  if (accel === 'kvm' && (node.accel !== 'kvm' || node.kvmFailure)) return 'KVM does not work on the node';
+  if (accel !== null && !node.qemuVersion) return 'QEMU does not work on the host';
+  if (accel === 'kvm' && (node.accel !== 'kvm' || node.kvmFailure)) return 'KVM does not work on the host';
   return null;
 };
 
@@ -272,7 +272,7 @@ const returnHost: Step = async (deps, input) => {
   if (!host.node.isAlive && record.isCanceled)
     return {
       ...done,
-      notes: [`The node is offline. Run "quorate host set --schedulable ${host.name}" when it is back.`, ...left],
+      notes: [`The host is offline. Run "quorate host set --schedulable ${host.name}" when it is back.`, ...left],
     };
   if (host.node.state === 'maintenance') await nodes.uncordon(host.name, context);
   const unfinished = await returnVms(deps, input);
@@ -299,6 +299,6 @@ export const STEPS: Readonly<Record<HostStep, StepDefinition>> = {
     run: restartReplicas,
     timeoutMs: 30 * MINUTE_MS,
     timeoutHint:
-      'If a replica does not start, read its log with "journalctl -u quorated". Do not restart or reboot the other replicas, because they would start the same release and the cluster could lose its quorum.',
+      'If a control plane host does not start, read its log with "journalctl -u quorated". Do not restart or reboot the other hosts, because they would start the same release and the cluster could lose its quorum.',
   },
 };

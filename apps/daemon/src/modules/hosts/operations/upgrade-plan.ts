@@ -132,7 +132,9 @@ const findVersionBlockers = (
     const problem = findUnsafeEtcdStep(running, etcd.installed);
     if (problem !== null) return [`${subject}, but ${other} runs etcd ${running}. ${problem}`];
     if (compareNatural(toMinorVersion(etcd.installed), toMinorVersion(installed)) < 0)
-      return [`${subject}, but ${other} would start ${installed}. Install the same minor version on every replica.`];
+      return [
+        `${subject}, but ${other} would start ${installed}. Install the same minor version on every control plane host.`,
+      ];
   }
   return [];
 };

@@ -68,8 +68,8 @@ export const drain: Step = async (deps, { record, visit, host, signal }) => {
   if (isMarked && busy) return { kind: 'wait', detail: `${detail} (${busy.name} is busy)` };
   if (planned.length > 0 && !deps.links.connectedNodes().includes(host.name))
     return deps.clock.now() - visit.stepAtMs < RECONNECT_MS
-      ? { kind: 'wait', detail: 'waiting for the node to connect' }
-      : { kind: 'fail', message: 'the node is not connected, so its VMs cannot leave' };
+      ? { kind: 'wait', detail: 'waiting for the host to connect' }
+      : { kind: 'fail', message: 'the host is not connected, so its VMs cannot leave' };
   if (visit.drainRounds >= MAX_DRAIN_ROUNDS) {
     const reasons = planned.map(
       ({ name, reason }) => `${name} (${reason ?? 'its migration failed, see its activity'})`,

@@ -80,7 +80,9 @@ export const planReplacement = async (
   warnings.push(...(await deps.storageGuards.listReplacementWarnings(name, signal)));
   if (replica !== null)
     warnings.push(
-      ...down.map((voter) => `Voter ${voter.name} is also down. No replica can join until it is started or removed.`),
+      ...down.map(
+        (voter) => `Voter ${voter.name} is also down. No control plane host can join until it is started or removed.`,
+      ),
       "The old host's disk holds the cluster's keys. If an untrusted person can read the disk, rotate the CA and the cluster key.",
     );
   if ((await readOldNetwork(deps, { name, earlier }, signal)) === undefined)

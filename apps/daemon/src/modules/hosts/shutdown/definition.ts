@@ -79,9 +79,9 @@ export const defineShutdown = (
     schema: ShutdownDataSchema,
     steps: {
       'stopping-vms': { title: 'stopping the guests', run: whileStopping(stopGuests) },
-      'stopping-nodes': { title: 'powering off the nodes', cancel: 'never', run: whileStopping(stopNodes) },
+      'stopping-nodes': { title: 'powering off the hosts', cancel: 'never', run: whileStopping(stopNodes) },
       // The work of this step needs no quorum, so it is done by `follow`.
-      'stopping-replicas': { title: 'powering off the replicas', cancel: 'never', run: whileStopping(null) },
+      'stopping-replicas': { title: 'powering off the control plane hosts', cancel: 'never', run: whileStopping(null) },
       'starting-vms': {
         title: 'starting the VMs',
         cancel: 'never',

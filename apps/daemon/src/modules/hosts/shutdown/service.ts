@@ -62,7 +62,7 @@ const planHosts = async (deps: ShutdownDeps, signal: AbortSignal): Promise<Shutd
 /** A replica that stays on would keep the cluster from shutting down, and from noticing the power-on. */
 const listUnmanagedReplicas = (hosts: ShutdownPlan['hosts']): string[] =>
   hosts.flatMap(({ name, isReplica, problem }) =>
-    isReplica && problem !== null ? [`Quorate cannot power off replica ${name}: ${problem}`] : [],
+    isReplica && problem !== null ? [`Quorate cannot power off host ${name}: ${problem}`] : [],
   );
 
 const planShutdown = async (deps: ShutdownDeps, signal: AbortSignal): Promise<ShutdownPlan> => {
@@ -84,7 +84,7 @@ const planShutdown = async (deps: ShutdownDeps, signal: AbortSignal): Promise<Sh
 
 const warnAboutHost = ({ name, isReplica, isOnline, problem }: ShutdownPlan['hosts'][number]): string[] => {
   if (!isOnline) return [`Host ${name} is offline. If it is still running, shut it down yourself.`];
-  return problem === null || isReplica ? [] : [`Node ${name} stays on after its guests have stopped: ${problem}.`];
+  return problem === null || isReplica ? [] : [`Host ${name} stays on after its guests have stopped: ${problem}.`];
 };
 
 const warnAboutGuest = ({ name, state }: RunningGuest): string[] => {

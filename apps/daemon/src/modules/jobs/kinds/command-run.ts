@@ -51,8 +51,8 @@ export const commandRunKind = ({ allowed }: { readonly allowed: readonly string[
       // This error is not final, because another replica may allow the command.
       if (!allowed.includes(command))
         throw new AppError('FORBIDDEN', {
-          message: `this replica does not allow the command ${command}`,
-          hint: 'Add the command to workers.commands in the configuration of the replicas.',
+          message: `this host does not allow the command ${command}`,
+          hint: 'Add the command to workers.commands in the configuration of the hosts.',
         });
       const env = {
         ...jobEnv,

@@ -73,6 +73,6 @@ export const createBacklog = ({ etcd, clock, space, signal }: BacklogDeps): Back
 const backlogFullError = (limitBytes: number): AppError =>
   new AppError('JOB_BACKLOG_FULL', {
     message: `new jobs are rejected, because the unfinished jobs have reached their limit of ${formatBytes(limitBytes)}`,
-    hint: 'Retry with the same idempotency key when workers have caught up. Run "quorate job queue list" to find the backlog. To raise the limit, increase etcd.quota_backend_bytes on every replica.',
+    hint: 'Retry with the same idempotency key when workers have caught up. Run "quorate job queue list" to find the backlog. To raise the limit, increase etcd.quota_backend_bytes on every control plane host.',
     data: { limitBytes, retryAfterSeconds: 1 },
   });

@@ -73,8 +73,8 @@ const checkRequest = (engine: NewJobDeps['engine'], input: JobRequest) => {
   if (kind === null && isBuiltInKind(input.kind)) throw reservedKindError(input.kind, [...engine.kinds.keys()]);
   if (kind === null && input.replica !== undefined)
     throw new AppError('INVALID_INPUT', {
-      message: `${input.kind} jobs are run by external workers and cannot be assigned to a replica`,
-      hint: 'Omit the replica. To target a specific worker, use a queue that only that worker reads.',
+      message: `${input.kind} jobs are run by external workers and cannot be assigned to a host`,
+      hint: 'Omit the host. To target a specific worker, use a queue that only that worker reads.',
     });
   if (input.delay !== undefined && input.runAt !== undefined)
     throw new AppError('INVALID_INPUT', { message: 'delay and runAt cannot be used together' });

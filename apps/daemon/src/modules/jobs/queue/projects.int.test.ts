@@ -251,7 +251,7 @@ describe('the final state of a job', () => {
     const replica = startReplica('n1', {
       run: async (_, run) => {
         await (run as CommittingRun).commit();
-        if (isBroken) throw new AppError('NODE_UNREACHABLE', { message: 'node n9 is not connected' });
+        if (isBroken) throw new AppError('NODE_UNREACHABLE', { message: 'host n9 is not connected' });
         return null;
       },
     });
@@ -262,7 +262,7 @@ describe('the final state of a job', () => {
     await replica.waitFor(id, { phase: 'succeeded' });
     expect([await readFailures(server.client, signal), await readEvents()]).toMatchObject([
       [],
-      [{ type: 'job.stuck', project: 'shop', detail: expect.stringMatching(`${id}.*node n9 is not connected`) }],
+      [{ type: 'job.stuck', project: 'shop', detail: expect.stringMatching(`${id}.*host n9 is not connected`) }],
     ]);
   });
 
@@ -330,7 +330,7 @@ describe('the task list', () => {
     const replica = startReplica('n1', {
       run: (payload) => {
         const isFinal = !JSON.stringify(payload).includes('blog');
-        throw new AppError('TIMEOUT', { message: 'the node did not respond', data: { isFinal } });
+        throw new AppError('TIMEOUT', { message: 'the host did not respond', data: { isFinal } });
       },
     });
     const fail = async (job: object): Promise<string> => {

@@ -64,7 +64,7 @@ export const createWaitForJobs = (deps: WaitDeps): WaitForJobs => {
   const sleep = async (ms: number, signal: AbortSignal): Promise<void> => {
     if (waitingRequests >= MAX_WAITING_REQUESTS)
       throw new AppError('RATE_LIMITED', {
-        message: `${MAX_WAITING_REQUESTS} requests are already waiting for jobs on this replica`,
+        message: `${MAX_WAITING_REQUESTS} requests are already waiting for jobs on this host`,
         hint: 'Retry in a second, and wait for many jobs in each request.',
         data: { retryAfterSeconds: 1 },
       });
@@ -77,7 +77,7 @@ export const createWaitForJobs = (deps: WaitDeps): WaitForJobs => {
     const deadlineMs = clock.monotonic() + wait * 1_000;
     const desired = new Set(ids);
     for (;;) {
-      if (caller.closing.aborted) throw new AppError('STOPPING', { message: 'this replica is shutting down' });
+      if (caller.closing.aborted) throw new AppError('STOPPING', { message: 'this host is shutting down' });
       caller.signal.throwIfAborted();
       if (current === null || current.ended.aborted) current = startTracker(deps, caller.closing);
       const tracker = current;
@@ -150,7 +150,7 @@ const collectOutcomes = async (
   }
   if (unsettled.size + unknown.length > MAX_TRACKED_JOBS)
     throw new AppError('RATE_LIMITED', {
-      message: `clients are already waiting for ${unsettled.size} jobs on this replica`,
+      message: `clients are already waiting for ${unsettled.size} jobs on this host`,
       hint: 'Retry later, or wait for fewer jobs at a time.',
       data: { retryAfterSeconds: 1 },
     });

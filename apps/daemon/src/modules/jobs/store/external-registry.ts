@@ -172,7 +172,7 @@ const findWorker = async (etcd: JobsEtcd, id: string, signal: AbortSignal): Prom
 
 export const unknownWorkerError = (id: string): AppError =>
   new AppError('WORKER_UNKNOWN', {
-    message: `external worker ${id} is not registered, or its lease has expired`,
+    message: `external worker ${id} is not registered, or has missed its heartbeats`,
     data: { id },
   });
 

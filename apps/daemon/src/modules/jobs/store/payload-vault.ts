@@ -32,7 +32,7 @@ export const createPayloadVault = ({ key }: VaultDeps): PayloadVault => {
     const clusterKey = key();
     if (clusterKey === null)
       throw new AppError('CA_KEY_MISSING', {
-        message: 'this replica does not have the cluster key yet, which is required to encrypt secrets in job payloads',
+        message: 'this host does not have the cluster key yet, which is required to encrypt secrets in job payloads',
       });
     return clusterKey.cipher;
   };

@@ -41,7 +41,7 @@ export const STOP = {
    */
   disconnected: new AppError('STOPPING', { message: 'the worker cannot reach the cluster' }),
   /** This code tells a node to continue a named operation, to which the next attempt attaches. */
-  lost: new AppError('JOB_LEASE_LOST', { message: 'the worker has lost its lease' }),
+  lost: new AppError('JOB_LEASE_LOST', { message: 'the worker has missed its heartbeats' }),
 } as const;
 
 type RunDeps = {
@@ -100,7 +100,7 @@ const runHandler = (
     const { stopper, record } = job;
     if (kind === undefined)
       return resolve(
-        failed(new AppError('UNSUPPORTED', { message: `this replica has no handler for ${record.kind} jobs` }), false),
+        failed(new AppError('UNSUPPORTED', { message: `this host has no handler for ${record.kind} jobs` }), false),
       );
     // If the attempt was aborted before it started, do not call the handler.
     const abortReason = stopper.reason();

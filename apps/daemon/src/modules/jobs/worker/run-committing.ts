@@ -32,7 +32,7 @@ const MAX_ERROR_LENGTH = 2_000;
 const LOST_WORKERS = {
   code: 'WORKER_LOST',
   message: `the job lost its worker ${MAX_LOST_WORKERS} times in a row`,
-  hint: 'Check whether the replicas that ran the job are overloaded or were restarted. Then repeat the operation.',
+  hint: 'Check whether the hosts that ran the job are overloaded or were restarted. Then repeat the operation.',
 };
 
 /** Like `runAttempt`. A job ends as canceled or failed only after its undo, unless its handler allows the failure. */

@@ -22,7 +22,7 @@ export const alertChannelHandler: KindHandler<'AlertChannel'> = {
     if (!(await isAllowed('alerts.putChannel', name))) return spec;
     const cipher = clusterKey()?.cipher;
     if (cipher === undefined)
-      throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
+      throw new AppError('CLUSTER_KEY_MISSING', { message: 'this host does not have the cluster key yet' });
     const before = (await createAlertsStore(etcd).read({ signal })).channels.find((channel) => channel.name === name);
     // Building the record validates the spec. The record keeps its ciphertext if the secrets are unchanged.
     const after = buildChannelRecord({ name, ...spec }, { before, cipher, by: actor.name, newSecret: '' });

@@ -15,8 +15,8 @@ export const nodeHandler: KindHandler<'Node'> = {
   create: ({ name }) => {
     throw fieldError(
       ['metadata', 'name'],
-      `node ${name} does not exist, and a manifest cannot add a node`,
-      'Join the node to the cluster first, or remove this document.',
+      `host ${name} does not exist, and a manifest cannot add a host`,
+      'Join the host to the cluster first, or remove this document.',
     );
   },
   remove: () => [],

@@ -44,7 +44,7 @@ export const storagePoolHandler: KindHandler<'StoragePool'> = {
       throw fieldError(
         ['spec', managedField],
         `must not be set, because replicated storage manages storage pool ${name}`,
-        'Remove the field. To add a node to the pool, use "quorate storage set".',
+        'Remove the field. To add a host to the pool, use "quorate storage set".',
       );
     const spec = current?.isManaged ? { ...declared, ceph: current.spec.ceph } : declared;
     const problem = findSettingsProblem(spec);

@@ -13,7 +13,7 @@ import { startReadinessChecks } from './readiness';
 const CREATED = { createdAt: '2026-01-01T00:00:00.000Z', createdBy: 'ada' };
 
 const call = async ({ node }: { readonly node: string }) => {
-  if (node === 'offline') throw new AppError('NODE_UNREACHABLE', { message: 'the node is offline' });
+  if (node === 'offline') throw new AppError('NODE_UNREACHABLE', { message: 'the host is offline' });
   if (node === 'unmounted') throw new AppError('POOL_UNUSABLE', { message: 'the pool is not mounted' });
   return { bridges: ['br0'], details: [] };
 };

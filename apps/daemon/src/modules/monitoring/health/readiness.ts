@@ -29,7 +29,7 @@ type ReadinessDeps = {
 type Observation<Report> = { readonly report: Report; readonly ready: Omit<Condition, 'type' | 'since'> };
 
 const CHECK_INTERVAL_MS = 60_000;
-const NO_RESPONSE = { status: 'unknown', reason: 'NodesUnreachable', message: 'No node has responded.' } as const;
+const NO_RESPONSE = { status: 'unknown', reason: 'NodesUnreachable', message: 'No host has responded.' } as const;
 
 /** A pool is ready if it is usable on every node that responds. */
 const observePool = async (
@@ -79,7 +79,7 @@ const observeNetwork = async (
   if (results.length === 0) return { report, ready: NO_RESPONSE };
   if (results.some(({ hasBridge }) => hasBridge))
     return { report, ready: { status: 'true', reason: 'BridgeFound', message: '' } };
-  return { report, ready: { status: 'false', reason: 'BridgeMissing', message: `No node has the bridge ${bridge}.` } };
+  return { report, ready: { status: 'false', reason: 'BridgeMissing', message: `No host has the bridge ${bridge}.` } };
 };
 
 type Check<R extends ResourceRecord, Report> = {

@@ -39,7 +39,7 @@ export const createHistoryQueries = ({ history, vms, listPools, findHost }: Quer
     const host = await findHost(name, signal);
     if (host !== undefined) return toMs(host.joinedAt);
     throw new AppError('NOT_FOUND', {
-      message: `no node or replica is named ${name}`,
+      message: `no host is named ${name}`,
       hint: 'Run "quorate node list" or "quorate status" to see the names.',
     });
   };
@@ -57,7 +57,7 @@ export const createHistoryQueries = ({ history, vms, listPools, findHost }: Quer
       const pool = (await listPools(signal)).find(({ place }) => place.name === name);
       if (pool === undefined) throw notFoundError(poolKind, name);
       if (node !== undefined && !pool.nodes.includes(node))
-        throw new AppError('NOT_FOUND', { message: `storage pool ${name} is not available on node ${node}` });
+        throw new AppError('NOT_FOUND', { message: `storage pool ${name} is not available on host ${node}` });
       const selector = {
         kind: 'pool',
         subject: getPoolSubject(pool.place),

@@ -27,7 +27,7 @@ const listTcpPorts = (nics: readonly { readonly forwards: readonly Forward[] }[]
   nics.flatMap(({ forwards }) => forwards.filter(({ protocol }) => protocol === 'tcp').map(({ hostPort }) => hostPort));
 
 export const portInUseError = (port: number, user: string): AppError =>
-  new AppError('IN_USE', { message: `port ${port} is already used by ${user}`, hint: 'Choose a different node port.' });
+  new AppError('IN_USE', { message: `port ${port} is already used by ${user}`, hint: 'Choose a different host port.' });
 
 const nameInUseError = (user: string, network: string): AppError =>
   new AppError('IN_USE', {

@@ -31,14 +31,14 @@ const summarize = (
 ): Pick<Status, 'message' | 'state'> => {
   const backends = selected.filter(({ health }) => health !== 'isolated');
   const count = (health: string): number => backends.filter((backend) => backend.health === health).length;
-  if (owner === null) return { state: 'unavailable', message: 'No ready node supports overlay networks.' };
+  if (owner === null) return { state: 'unavailable', message: 'No ready host supports overlay networks.' };
   if (backends.length === 0 && selected.length > 0)
     return { state: 'unavailable', message: `All VMs that match ${spec.selector} are isolated.` };
   if (backends.length === 0)
     return { state: 'unavailable', message: `No VM in network ${spec.network} matches ${spec.selector}.` };
   if (count('down') === backends.length) return { state: 'unavailable', message: 'All backends are down.' };
   const [error] = report?.nodeErrors ?? [];
-  if (error !== undefined) return { state: 'degraded', message: `Node ${error.node}: ${error.message}.` };
+  if (error !== undefined) return { state: 'degraded', message: `Host ${error.node}: ${error.message}.` };
   if (count('down') > 0)
     return { state: 'degraded', message: `Backends down: ${count('down')} of ${backends.length}.` };
   if (count('up') === 0) return { state: 'pending', message: 'The backends have not been checked yet.' };

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { requirePublishablePort } from './published-port';
 
 it.each([
-  [{ forwardPorts: '' }, 'node b does not allow'],
+  [{ forwardPorts: '' }, 'host b does not allow'],
   [{}, 'another process on b'],
 ])('lets a single node with %j prevent publishing only if it is trusted', async (facts, message) => {
   const publish = (isTrusted: boolean) => {

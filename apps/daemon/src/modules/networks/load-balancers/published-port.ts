@@ -40,8 +40,8 @@ export const requirePublishablePort = async (deps: PortDeps, port: number, signa
   const [restricted] = preferTrusted(objectors);
   if (restricted !== undefined && isCorroborated(objectors, nodes))
     throw new AppError('INVALID_INPUT', {
-      message: `node ${restricted.name} does not allow publishing port ${port} (allowed ports: ${restricted.forwardPorts || 'none'})`,
-      hint: 'Choose an allowed port, or add the port to node.forward_ports on every node.',
+      message: `host ${restricted.name} does not allow publishing port ${port} (allowed ports: ${restricted.forwardPorts || 'none'})`,
+      hint: 'Choose an allowed port, or add the port to node.forward_ports on every host.',
     });
   const isTaken = async (node: string): Promise<boolean> => {
     const options = { signal: withTimeout(signal, links.statusTimeoutMs(node)) };

@@ -24,7 +24,7 @@ export const listEnforcement = (vms: VmsStore['cache'], { groups, nodes }: Clust
     const isRunning = report === null ? desired === 'running' : hasProcess(report.state);
     const vm = { name, node, project: spec.project, labels, nics: spec.nics, isolated: spec.isolated, isRunning };
     if (!capable.has(node) && requiresFirewall(groups, vm))
-      return { ...vm, warning: `Node ${node} cannot enforce the VM's rules. Migrate the VM to another node.` };
+      return { ...vm, warning: `Host ${node} cannot enforce the VM's rules. Migrate the VM to another host.` };
     if ((report?.networkBackend ?? 'overlay') !== 'overlay' && findVmGroups(groups, vm).length > 0)
       return { ...vm, warning: `The rules are not enforced until you run "quorate vm reboot ${name}".` };
     return { ...vm, warning: null };

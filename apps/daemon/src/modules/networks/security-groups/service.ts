@@ -18,7 +18,7 @@ import type { Enforcement } from '../enforcement';
 import { listEnforcement, type VmEnforcement } from './enforcement';
 
 const ON_HOLD_WARNING =
-  'The cluster is on hold after a restore, and nodes keep the rules that they have. This result applies after the hold.';
+  'The cluster is on hold after a restore, and hosts keep the rules that they have. This result applies after the hold.';
 
 type GroupsDeps = {
   readonly nodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
@@ -120,6 +120,6 @@ const createLagFinder =
       .flatMap((node) => findNetworkLag(network, node) ?? [])
       .map(
         ({ node, message }) =>
-          `The rules of network ${nic.network.name} are not enforced yet. Node ${node} ${message}.`,
+          `The rules of network ${nic.network.name} are not enforced yet. Host ${node} ${message}.`,
       );
   };

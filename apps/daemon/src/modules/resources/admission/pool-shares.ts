@@ -111,10 +111,10 @@ export const requirePoolShare = async (deps: Deps, growth: Growth, signal: Abort
   const exceeded = (await measureShares(deps, { ...growth, project }, signal)).find(({ leftBytes }) => leftBytes < 0);
   if (exceeded === undefined) return guard;
   const { pool, node, isShared, requiredBytes, totalBytes } = exceeded;
-  const place = `storage pool ${pool.name}${isShared ? '' : ` on node ${node}`}`;
+  const place = `storage pool ${pool.name}${isShared ? '' : ` on host ${node}`}`;
   throw createBudgetError(project, getShareBudget(pool), {
     required: Math.ceil((100 * requiredBytes) / totalBytes),
-    remedy: `The project's disks, snapshots, images and backups could grow to ${formatBytes(requiredBytes)} in ${place}, whose size is ${formatBytes(totalBytes)}. Delete some of them, or use another node or pool.`,
+    remedy: `The project's disks, snapshots, images and backups could grow to ${formatBytes(requiredBytes)} in ${place}, whose size is ${formatBytes(totalBytes)}. Delete some of them, or use another host or pool.`,
   });
 };
 
@@ -163,7 +163,7 @@ export const remainingShareError = (
   { project, pool, node, bytes }: PoolUse & { readonly project: string },
 ): AppError =>
   createBudgetError(getCachedProject(resources, project), getShareBudget(pool), {
-    remedy: `The operation requires more than the ${formatBytes(bytes)} that the project has left in storage pool ${pool.name} on node ${node}.`,
+    remedy: `The operation requires more than the ${formatBytes(bytes)} that the project has left in storage pool ${pool.name} on host ${node}.`,
   });
 
 /** Returns the nodes on which the project already has data, and on which new disks would exceed its share. */

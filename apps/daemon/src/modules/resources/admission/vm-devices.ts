@@ -39,7 +39,7 @@ export const admitVmDevices = async (
     const owner = unreadable.project === spec.project ? `VM ${unreadable.name}` : 'a VM of another project';
     throw new AppError('IN_USE', {
       message: `the devices for VM ${spec.name} may belong to ${owner}, whose record is unreadable`,
-      hint: 'Upgrade all replicas to the same version. If the record stays unreadable, report it as a bug.',
+      hint: 'Upgrade all control plane hosts to the same version. If the record stays unreadable, report it as a bug.',
     });
   }
   const vms = store.cache.find('node', node).flatMap(({ value }) => (value.spec.id === spec.id ? [] : [value.spec]));

@@ -75,7 +75,7 @@ export const requireQuota = (config: Pick<Config, 'vms'>, { vms }: Pick<VmInvent
     if (quota[resource] > 0 && after[resource] > quota[resource] && requested[resource] > before[resource])
       throw new AppError('QUOTA_EXCEEDED', {
         message: `VM ${spec.name} would exceed the ${QUOTA_LABELS[resource]} quota: ${formatQuotaAmount(resource, after[resource])} required in total, ${formatQuotaAmount(resource, quota[resource])} allowed`,
-        hint: `Delete a VM, or increase the configuration setting vms.${SETTINGS[resource]} on every replica.`,
+        hint: `Delete a VM, or increase the configuration setting vms.${SETTINGS[resource]} on every control plane host.`,
         data: { needed: after[resource], quota: quota[resource] },
       });
 };

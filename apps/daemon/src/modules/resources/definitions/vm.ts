@@ -180,8 +180,8 @@ export const requireCurrentRecord = (record: VmRecord): void => {
   requireRestoreComplete(record.spec);
   if (record.unconfirmedAbove === undefined && record.lost === undefined) return;
   throw new AppError('VM_BUSY', {
-    message: `VM ${record.spec.name} has not been located on a node since the cluster was restored or recovered`,
-    hint: `Check the VM with "quorate vm show ${record.spec.name}", and retry when its node is ready.`,
+    message: `VM ${record.spec.name} has not been located on a host since the cluster was restored or recovered`,
+    hint: `Check the VM with "quorate vm show ${record.spec.name}", and retry when its host is ready.`,
     data: { isFinal: false },
   });
 };

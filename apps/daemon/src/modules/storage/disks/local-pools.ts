@@ -31,7 +31,7 @@ export const createDiskPool = async (deps: Deps, input: CreateDiskPoolInput, mut
   audit.change({ target: name, after: { pool, disks } });
   if (findHost(await deps.listHosts(signal), name).node === null)
     throw new AppError('INVALID_INPUT', {
-      message: `host ${name} is not a node, so it cannot have a storage pool`,
+      message: `host ${name} does not run VMs, so it cannot have a storage pool`,
       hint: 'Run "sudo quorated node enable" on the host.',
     });
   const existing = await findPool(deps, pool, signal);
@@ -54,7 +54,7 @@ export const createDiskPool = async (deps: Deps, input: CreateDiskPoolInput, mut
     throw new AppError(code, {
       message: `the file system is mounted on ${name}, but its storage pool was not registered: ${message}`,
       hint: existing
-        ? `Fix the cause, and add the node to storage pool ${pool} with "quorate storage set".`
+        ? `Fix the cause, and add the host to storage pool ${pool} with "quorate storage set".`
         : `Fix the cause, and run "quorate storage create ${pool} --path ${path} --node ${name}".`,
       cause,
     });

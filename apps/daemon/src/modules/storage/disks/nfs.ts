@@ -13,7 +13,7 @@ import { type DisksDeps, editNodes, findPool, refreshHosts, toStep } from './dep
 type Skipped = NfsOutput['skipped'];
 type NfsPool = KnownPool & { readonly nfsSource: string };
 
-const OFFLINE = 'the node is offline';
+const OFFLINE = 'the host is offline';
 
 const listNodes = async ({ listHosts }: DisksDeps, signal: AbortSignal) =>
   (await listHosts(signal)).flatMap(({ name, node }) => (node === null ? [] : [{ name, isAlive: node.isAlive }]));
@@ -65,7 +65,7 @@ const createPool = async (
     await Promise.allSettled(mounts);
     await Promise.all(mounts);
     if (mounted.length === 0)
-      throw new AppError('HOST_NOT_MANAGED', { message: 'no node is online and has the host service' });
+      throw new AppError('HOST_NOT_MANAGED', { message: 'no host is online and has the host service' });
     const spec = { path: getMountPoint(pool), nodes: mounted.toSorted(), shared: true };
     const request = poolKind.createSchema.parse({ metadata: { name: pool }, spec });
     await deps.pools.pools.create(request, toStep(mutation), { nfsSource: source });

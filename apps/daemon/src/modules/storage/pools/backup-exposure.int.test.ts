@@ -28,7 +28,7 @@ const FACTS = { cpus: 1, memoryBytes: 1, arch: 'x64', accel: null, qemuVersion: 
 const rejection = (...nodes: string[]) => ({ code: 'BACKUP_LOCATION_UNTRUSTED', data: { pool: 'nas', nodes } });
 const warning = (nodes: string) => ({
   code: 'VM_BACKUP_REPOSITORY_EXPOSED',
-  message: expect.stringContaining(`storage pool nas on these nodes, which are not trusted: ${nodes}.`),
+  message: expect.stringContaining(`storage pool nas on these hosts, which are not trusted: ${nodes}.`),
 });
 
 let server: ServiceEtcd;

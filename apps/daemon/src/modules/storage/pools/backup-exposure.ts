@@ -78,8 +78,8 @@ export const requireNoNewExposure = async (
   const { pool, nodes } = exposure;
   const holder = pool === changed.place.name ? 'holds' : `contains the directory of storage pool ${pool}, which holds`;
   throw new AppError('BACKUP_LOCATION_UNTRUSTED', {
-    message: `storage pool ${changed.place.name} ${holder} VM backups that root could delete on these nodes, which are not trusted: ${formatNames(nodes)}`,
-    hint: `If a node may read and delete all backups, run "quorate host set --trust ${nodes.length === 1 ? nodes[0] : 'NAME'}". Otherwise, leave the node out of the pool, and do not export the directory to it. Alternatively, copy the backups to another destination with "quorate backup copy", delete the originals, and wait until their recovery period ends.`,
+    message: `storage pool ${changed.place.name} ${holder} VM backups that root could delete on these hosts, which are not trusted: ${formatNames(nodes)}`,
+    hint: `If a host may read and delete all backups, run "quorate host set --trust ${nodes.length === 1 ? nodes[0] : 'NAME'}". Otherwise, leave the host out of the pool, and do not export the directory to it. Alternatively, copy the backups to another destination with "quorate backup copy", delete the originals, and wait until their recovery period ends.`,
     data: { pool, nodes: [...nodes] },
   });
 };
@@ -87,7 +87,7 @@ export const requireNoNewExposure = async (
 /** Describes an exposure that Quorate cannot prevent, or that exists already. */
 export const toExposureWarning = ({ pool, nodes }: Exposure): Warning => ({
   code: 'VM_BACKUP_REPOSITORY_EXPOSED',
-  message: `Root can delete the VM backups in storage pool ${pool} on these nodes, which are not trusted: ${formatNames(nodes)}. New backups there will fail. Copy the backups to another destination with "quorate backup copy", or run "quorate host set --trust NAME". For a shared pool, you can instead revoke the nodes' access on the file server and remove them from the pool.`,
+  message: `Root can delete the VM backups in storage pool ${pool} on these hosts, which are not trusted: ${formatNames(nodes)}. New backups there will fail. Copy the backups to another destination with "quorate backup copy", or run "quorate host set --trust NAME". For a shared pool, you can instead revoke the hosts' access on the file server and remove them from the pool.`,
 });
 
 /** Returns a warning for each pool with exposed backups. `only` limits the result to one pool or to one node. */

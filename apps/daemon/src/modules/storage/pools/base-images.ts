@@ -82,7 +82,7 @@ const copyFromPool = async (deps: PoolsDeps, { image, record, node, pool }: Requ
     const error = await copyBaseImage(deps, { from, node, pool, sha256 }, run).then(() => null, toAppError);
     if (error === null) return true;
     if (run.signal.aborted || error.code === 'POOL_FULL') throw error;
-    run.log(`the copy of image ${image.name} from node ${from.node} failed: ${error.message}`, 'note');
+    run.log(`the copy of image ${image.name} from host ${from.node} failed: ${error.message}`, 'note');
     failures += 1;
     if (failures === MAX_FAILED_COPIES) break;
   }
@@ -92,10 +92,10 @@ const copyFromPool = async (deps: PoolsDeps, { image, record, node, pool }: Requ
 /** Imports the source again. A node that cannot import gets a copy from a node that can. */
 const importAgain = async (deps: PoolsDeps, { image, record, node, pool }: Request, run: JobRun): Promise<void> => {
   const url = record.isUrlComplete === true ? record.url : null;
-  const hint = `Start a node that has a copy of the image. If all copies are lost, delete image ${image.name} and create it again.`;
+  const hint = `Start a host that has a copy of the image. If all copies are lost, delete image ${image.name} and create it again.`;
   if (url === null && record.file === null)
     throw new AppError('FILE_UNAVAILABLE', {
-      message: `no reachable node has an intact copy of image ${image.name}`,
+      message: `no reachable host has an intact copy of image ${image.name}`,
       hint,
     });
   const target = await chooseImportTarget(deps, { node, pool: pool.name }, run.signal).catch(() =>
@@ -104,7 +104,7 @@ const importAgain = async (deps: PoolsDeps, { image, record, node, pool }: Reque
   const imported = await importOnNode(deps, { ...target, record, url }, run).catch((thrown: unknown) => {
     const { code, message } = toAppError(thrown);
     if (code !== 'FILE_CORRUPT' || url === null) throw thrown;
-    const reason = `no reachable node has a copy of image ${image.name}, and the file at ${url} has changed`;
+    const reason = `no reachable host has a copy of image ${image.name}, and the file at ${url} has changed`;
     throw new AppError('FILE_CORRUPT', { message: `${reason} (${message})`, hint });
   });
   const from = { node: target.node, volume: baseImageVolume(image, target.pool) };

@@ -16,7 +16,7 @@ const edit: PoolController['edit'] = async (deps, { record: before, nodes }, sig
   const remainingNodes = before.nodes.filter((node) => nodes.includes(node));
   if (before.isShared && remainingNodes.length === 0)
     throw new AppError('INVALID_INPUT', {
-      message: `at least one of the pool's current nodes (${formatNames(before.nodes)}) must remain, so that Quorate can verify that new nodes see the same directory`,
+      message: `at least one of the pool's current hosts (${formatNames(before.nodes)}) must remain, so that Quorate can verify that new hosts see the same directory`,
     });
   const checkOptions = { signal: withTimeout(signal, CHECK_TIMEOUT_MS) };
   await Promise.all(
@@ -29,7 +29,7 @@ const edit: PoolController['edit'] = async (deps, { record: before, nodes }, sig
 
 export const DIRECTORY_CONTROLLER: PoolController = {
   describe: ({ place: location, nodes, isShared, supportsLocks }) =>
-    `${isShared ? 'Shared directory' : 'Directory'} ${location.path} on ${formatNames(nodes)}${supportsLocks === null ? '' : `; file locks ${supportsLocks ? 'work' : 'do not work'} across nodes`}`,
+    `${isShared ? 'Shared directory' : 'Directory'} ${location.path} on ${formatNames(nodes)}${supportsLocks === null ? '' : `; file locks ${supportsLocks ? 'work' : 'do not work'} across hosts`}`,
   create: probePool,
   edit,
   // The nodes of a shared pool have one marker file.

@@ -177,7 +177,7 @@ const importIntoPool = async (
   const project = isPublicImage(record) ? undefined : record.project;
   const imported = await importOnNode(deps, { ...target, record, url, project }, run);
   const { sha256, baseSha256, firmware, ...content } = imported;
-  run.log(`stored the image in storage pool ${target.pool.name} on node ${target.node}`, 'note');
+  run.log(`stored the image in storage pool ${target.pool.name} on host ${target.node}`, 'note');
   // An image that is only a part of a file, such as an OVA archive, does not prevent the deletion of that file.
   const file = range === undefined || record.file === imageFileName(name) ? record.file : null;
   const detected = defaults?.arch === 'aarch64' ? 'uefi' : firmware;
@@ -274,13 +274,13 @@ export const checkImageOnNodes = async (
     );
     run.signal.throwIfAborted();
     if (error === null) return;
-    run.log(`the image check on node ${node} failed: ${error.message}`, 'note');
+    run.log(`the image check on host ${node} failed: ${error.message}`, 'note');
     const message = error.message.replace(`${node}: ${volume.name}`, image.name);
     if (error.code === 'IMAGE_INVALID' && rejections.push({ message, hint: error.hint }) === 2) break;
   }
   if (rejections[0] !== undefined) throw new AppError('IMAGE_INVALID', rejections[0]);
   run.log(
-    'only the image header was checked, because no node was available for a full check; each node checks the image before first use',
+    'only the image header was checked, because no host was available for a full check; each host checks the image before first use',
     'note',
   );
 };
@@ -324,7 +324,7 @@ export const deleteImage = async (deps: PoolsDeps, name: string, run: Committing
   const bases = await listBaseImages(deps, record, signal);
   const isResumed = run.isCommitted();
   for (const { directory, volume } of isResumed ? [] : bases) {
-    const location = `storage pool ${volume.pool.name}${directory.node === null ? '' : ` on node ${directory.node}`}`;
+    const location = `storage pool ${volume.pool.name}${directory.node === null ? '' : ` on host ${directory.node}`}`;
     run.progress({ percent: null, message: `scanning ${location}` });
     const { names } = await queryDirectory(deps, directory, (node) =>
       links.call({ node, call: volumeCalls.clones }, { volume }, { signal }),

@@ -30,7 +30,7 @@ export const validateSource = (input: Omit<ImageSpec, 'defaults'>): void => {
   if (hasRange && file === undefined) throw invalidInput('an offset or a length requires a file');
   if (input.disk !== undefined && vm === undefined) throw invalidInput('a disk number requires a VM');
   if (vm !== undefined && (hasChecksum || [node, pool, input.format].some((value) => value !== undefined)))
-    throw invalidInput('an image of a VM is stored next to the VM, and takes no checksum, format, node or pool');
+    throw invalidInput('an image of a VM is stored next to the VM, and takes no checksum, format, host or pool');
 };
 
 /**
@@ -45,12 +45,12 @@ export const resolveSource = async (deps: PoolsDeps, input: ImageRequest, signal
   const hasRange = input.offset !== undefined || input.length !== undefined;
   if (pool !== undefined) await findPool(deps, pool, signal);
   if (node !== undefined && !(await deps.nodes(signal)).some((candidate) => candidate.name === node))
-    throw new AppError('NOT_FOUND', { message: `node ${node} does not exist`, hint: 'Run "quorate node list".' });
+    throw new AppError('NOT_FOUND', { message: `host ${node} does not exist`, hint: 'Run "quorate node list".' });
   const usesNodes = await isNodeImportAvailable(deps, signal);
   if (!usesNodes && (vm !== undefined || sha512 !== undefined || hasRange))
     throw new AppError('CONFLICT', {
-      message: 'this import requires a node with QEMU',
-      hint: 'Run "quorate node list", and install QEMU on a node.',
+      message: 'this import requires a host with QEMU',
+      hint: 'Run "quorate node list", and install QEMU on a host.',
     });
   const common = { sha256, sha512, defaults, declaredFormat: input.format, target: { node, pool } };
   if (vm !== undefined) return { ...common, ...(await resolveVm(deps, { ...input, vm }, signal)) };

@@ -172,8 +172,8 @@ const copy = async (
   const { nodes, place } = await findPool(deps, pool, signal);
   if (!nodes.includes(node))
     throw new AppError('NOT_FOUND', {
-      message: `storage pool ${pool} has no node ${node}`,
-      hint: `Run "quorate storage show ${pool}" to list its nodes.`,
+      message: `storage pool ${pool} has no host ${node}`,
+      hint: `Run "quorate storage show ${pool}" to list its hosts.`,
     });
   if (!isPublicImage(image))
     await requirePoolShare(deps, { project: image.project, added: [{ pool: place, node, bytes: 0 }] }, signal);

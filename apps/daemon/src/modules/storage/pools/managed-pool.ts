@@ -15,7 +15,7 @@ export const warnAboutManagedPool = async (
     .filter((node) => node.isReplica || node.isTrusted || managed.state?.osds.some(({ host }) => host === node.name))
     .flatMap((node) => (nodes?.includes(node.name) === false ? node.name : []));
   const effects = [
-    returning.length > 0 && `adds storage hosts, replicas and trusted nodes again: ${formatNames(returning)}`,
+    returning.length > 0 && `adds storage hosts and trusted hosts again: ${formatNames(returning)}`,
     ceph?.monitors !== undefined && "sets the monitors back to those of Ceph's cluster",
   ];
   return effects.flatMap((effect) =>

@@ -59,8 +59,8 @@ export const chooseImportTarget = async (
     .sort((a, b) => rank(a) - rank(b));
   if (best !== undefined) return { node: best.name, pool: toImportPool(pool.place) };
   throw new AppError('NODE_UNREACHABLE', {
-    message: `no node of storage pool ${pool.place.name} is ready to import an image`,
-    hint: 'An import requires a ready node with QEMU. Run "quorate node list".',
+    message: `no host of storage pool ${pool.place.name} is ready to import an image`,
+    hint: 'An import requires a ready host with QEMU. Run "quorate node list".',
   });
 };
 
@@ -106,7 +106,7 @@ const importUrl = (deps: PoolsDeps, task: SourceImport & { readonly url: string 
       return await callNode(deps, { ...task, source: { kind: 'url', ...request } }, { ...run, signal });
     } catch (error) {
       if (!isAppError(error, 'HOST_UNREACHABLE') || task.node === config.etcd.name) throw error;
-      run.log(`${error.message}; downloading through replica ${config.etcd.name} instead`, 'note');
+      run.log(`${error.message}; downloading through host ${config.etcd.name} instead`, 'note');
     }
     const { sizeBytes, content, close } = await openDownload({ ...request, proxySettings, signal });
     const source = { kind: 'stream', sizeBytes } as const;
@@ -163,7 +163,7 @@ const readResponse = async (chunks: AsyncIterable<Buffer>, node: string, run: Jo
     for (const message of lines.map((line) => ImportMessageSchema.parse(JSON.parse(line)))) {
       if (message.kind === 'result') return message.image;
       if (message.kind === 'progress') run.progress({ percent: message.percent, message: message.message });
-      if (message.kind === 'note') run.log(`node ${node}: ${message.text}`, 'note');
+      if (message.kind === 'note') run.log(`host ${node}: ${message.text}`, 'note');
       if (message.kind !== 'error') continue;
       const { code, hint, data } = message;
       const isAboutImage = code === 'IMAGE_INVALID' || code === 'FILE_CORRUPT';

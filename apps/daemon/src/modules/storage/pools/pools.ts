@@ -173,8 +173,8 @@ const requireNodes = async (deps: PoolsDeps, nodes: readonly string[], signal: A
   const unknownNode = nodes.find((node) => !all.some(({ name }) => name === node));
   if (unknownNode !== undefined)
     throw new AppError('NOT_FOUND', {
-      message: `node ${unknownNode} does not exist`,
-      hint: 'Run "quorate node list" to list the nodes.',
+      message: `host ${unknownNode} does not exist`,
+      hint: 'Run "quorate node list" to list the hosts.',
     });
 };
 

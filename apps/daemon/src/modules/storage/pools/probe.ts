@@ -180,7 +180,7 @@ const evaluateProbe = (
       isShared
         ? {
             message: `${path} is not shared between ${node} and ${otherNode}: a test file written on ${otherNode} is not visible on ${node}`,
-            hint: 'Mount the same shared file system at this path on both nodes.',
+            hint: 'Mount the same shared file system at this path on both hosts.',
           }
         : {
             message: `${path} is shared between ${node} and ${otherNode}, but the pool is not marked as shared`,

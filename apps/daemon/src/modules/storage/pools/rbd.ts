@@ -30,7 +30,7 @@ const DISCOVER_EVERY_MS = 60_000;
 const requireCipher = ({ clusterKey }: PoolsDeps) => {
   const key = clusterKey();
   if (key !== null) return key.cipher;
-  throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key' });
+  throw new AppError('CLUSTER_KEY_MISSING', { message: 'this host does not have the cluster key' });
 };
 
 /** Returns a pool's stored settings, with the given changes. */

@@ -273,7 +273,7 @@ export const scanPool = async (deps: PoolsDeps, name: string, run: JobRun): Prom
   for (const listing of listings) {
     if (!listing.isComplete)
       run.log(
-        'the pool has more volumes than a node can report, so the scan is incomplete and no volume is marked as missing',
+        'the pool has more volumes than a host can report, so the scan is incomplete and no volume is marked as missing',
         'err',
       );
     records.push(await saveScan(deps, { pool: name, listing }, run));

@@ -65,7 +65,7 @@ export const createSpaceCache = ({ clock, links }: Deps) => {
       const check = async (read: ReadSpace, node: string): Promise<string | null> => {
         const { fileSystem } = await read(pool, node);
         const problem = fileSystem === undefined ? null : findHaProblem(fileSystem);
-        return problem && `on node ${node}, ${problem}`;
+        return problem && `on host ${node}, ${problem}`;
       };
       // A cached problem is read again, because the administrator may have just corrected the mount.
       const checks = nodes.map(async (node) => (await check(readRecent, node)) && check(refresh, node));
@@ -90,7 +90,7 @@ const toFailedStatus = (pool: PoolLocation, node: string, error: unknown): PoolN
     : {
         node,
         state: 'unknown',
-        problem: `the node ${pool.path === null ? '' : "or the pool's storage "}is not responding`,
+        problem: `the host ${pool.path === null ? '' : "or the pool's storage "}is not responding`,
         ...sizes,
       };
 };

@@ -34,7 +34,7 @@ const MAX_RESPONSE_CHARS = 16_384;
 /** Builds the error for a stream to a node that ended too early. */
 export const connectionLostError = (node: string, cause?: unknown): AppError =>
   new AppError('NODE_UNREACHABLE', {
-    message: `the connection to node ${node} was lost during a volume transfer`,
+    message: `the connection to host ${node} was lost during a volume transfer`,
     cause,
   });
 
@@ -83,7 +83,7 @@ export const writeVolume = async (
       sent += chunk.length;
       run.progress({
         percent: Math.floor((100 * sent) / sizeBytes),
-        message: `copying ${volume.name} to node ${node}`,
+        message: `copying ${volume.name} to host ${node}`,
       });
     }
     if (sent !== sizeBytes)
@@ -118,7 +118,7 @@ const readVolume = async (
   const { sizeBytes } = await links.call({ node, call: volumeCalls.inspect }, { volume }, { signal });
   if (sizeBytes === null)
     throw new AppError('NOT_FOUND', {
-      message: `volume ${volume.name} does not exist in storage pool ${volume.pool.name} on node ${node}`,
+      message: `volume ${volume.name} does not exist in storage pool ${volume.pool.name} on host ${node}`,
     });
   let digest = Buffer.alloc(0);
   const content = async function* (): AsyncGenerator<Buffer> {
@@ -169,7 +169,7 @@ export const transferVolume = async (
     stream: volumeStreams.read,
     input: { volume: from.volume, sizeBytes },
   };
-  run.progress({ percent: 0, message: `copying ${to.volume.name} to node ${to.node}` });
+  run.progress({ percent: 0, message: `copying ${to.volume.name} to host ${to.node}` });
   return withNodeChannel(links, { ...run, ...grant }, async ({ id: channelId, relayReason }) => {
     const input = { volume: to.volume, channelId, sizeBytes, as, sha256, bytesPerSecond };
     await links.call({ node: to.node, call: volumeCalls.pull }, input, { signal, onProgress: run.progress });

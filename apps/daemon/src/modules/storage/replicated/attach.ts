@@ -69,8 +69,8 @@ const findCluster = async (deps: StorageDeps, record: StorageRecord | undefined,
     throw new AppError('HOST_SERVICE_UNREACHABLE', { message: `storage host ${silent.name} does not respond` });
   if (fsid === undefined)
     throw new AppError('NOT_FOUND', {
-      message: 'no replica and no trusted node that responds runs replicated storage',
-      hint: 'Start the storage hosts. If none is a replica, trust one of them with "quorate host set --trust".',
+      message: 'no trusted host that responds runs replicated storage',
+      hint: 'Start the storage hosts. If none is a control plane host, trust one of them with "quorate host set --trust".',
     });
   if (others.length > 0)
     throw new AppError('CONFLICT', {

@@ -11,7 +11,7 @@ export const renderStorageMetrics = (state: CephState | null): Promise<string> =
   const set = (name: string, help: string, value: number | null | undefined): void => {
     if (typeof value === 'number') createGauge(name, help).set(value);
   };
-  set('responding', "Whether Ceph's monitors respond to this replica.", Number(state !== null));
+  set('responding', "Whether Ceph's monitors respond to this host.", Number(state !== null));
   if (state === null) return registry.metrics();
   const { capacity, health } = describeCeph({ state, hosts: [], acknowledged: null, nowMs: 0 });
   set('healthy', 'Whether all data has three copies in the right places.', Number(health === 'healthy'));

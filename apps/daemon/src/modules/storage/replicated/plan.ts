@@ -96,7 +96,8 @@ const chooseNetwork = ({ network, observation, disks }: Request): string | null 
 const checkHost = async (deps: StorageDeps, host: ClusterHost, signal: AbortSignal): Promise<PreflightHost> => {
   const { name, node } = host;
   const unchecked = { name, clockOffsetMs: 0, clusterAddresses: [] };
-  if (node === null) return { ...unchecked, preflight: 'it is not a node, so run "sudo quorated node enable" on it' };
+  if (node === null)
+    return { ...unchecked, preflight: 'it does not run VMs, so run "sudo quorated node enable" on it' };
   if (!node.isAlive) return { ...unchecked, preflight: 'the host is offline' };
   try {
     const preflight = await deps.calls(name).call('preflightCeph', {}, signal);

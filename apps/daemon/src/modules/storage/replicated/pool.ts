@@ -57,8 +57,7 @@ export const reuseLostPool = async (
     });
   const { fsid, source, state } = ceph;
   const key = deps.clusterKey();
-  if (key === null)
-    throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key' });
+  if (key === null) throw new AppError('CLUSTER_KEY_MISSING', { message: 'this host does not have the cluster key' });
   const { secret, ...settings } = await deps.calls(source).call('readCephConnection', { fsid }, signal);
   const fields = { ceph: { fsid, ...settings }, encryptedSecret: key.cipher.encrypt(secret, cephSecretContext(name)) };
   await deps.resources.of(poolResource).modify(
@@ -105,7 +104,7 @@ export const registerPool = async (
   if (existing !== undefined) return existing.place.name;
   const alive = (await listNodes(deps, signal)).filter(({ node }) => node?.isAlive);
   const nodes = alive.map((host) => host.name).filter((node) => listRunningHosts(state).includes(node));
-  if (nodes.length === 0) throw new AppError('NODE_UNREACHABLE', { message: 'no storage host is a ready node' });
+  if (nodes.length === 0) throw new AppError('NODE_UNREACHABLE', { message: 'no storage host is ready' });
   const connection = await deps.calls(source).call('readCephConnection', { fsid }, signal);
   const spec = { type: 'rbd', path: CEPH_POOL, ceph: connection, nodes, default: true };
   await deps.pools.pools.create(poolKind.createSchema.parse({ metadata: { name }, spec }), toJobMutation(by, signal));

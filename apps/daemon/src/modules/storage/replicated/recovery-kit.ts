@@ -29,7 +29,7 @@ export const createKitStorageReader = (
       if (pool?.ceph === undefined || pool.encryptedSecret === undefined) return undefined;
       const clusterKey = context.clusterKey();
       if (clusterKey === null)
-        throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key' });
+        throw new AppError('CLUSTER_KEY_MISSING', { message: 'this host does not have the cluster key' });
       const key = clusterKey.cipher.decrypt(pool.encryptedSecret, cephSecretContext(pool.name)).toString();
       return { ...pool.ceph, storagePool: pool.name, cephPool: CEPH_POOL, key };
     },

@@ -120,9 +120,9 @@ const describeMissing = (nodes: readonly ClusterHost[]): Problem[] =>
     : [
         {
           severity: 'warning',
-          message: `These nodes cannot run the pool's VMs yet: ${nodes.map(({ name }) => name).join(', ')}.`,
+          message: `These hosts cannot run the pool's VMs yet: ${nodes.map(({ name }) => name).join(', ')}.`,
           remedy:
-            "Quorate adds these nodes automatically. If this persists, check that the node can install Ceph's client and reach the storage hosts. The leader's log has the error.",
+            "Quorate adds these hosts automatically. If this persists, check that the host can install Ceph's client and reach the storage hosts. The leader's log has the error.",
         },
       ];
 

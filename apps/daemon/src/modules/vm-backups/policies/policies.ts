@@ -85,7 +85,7 @@ const requireUsableDestination = async (
     if (!deadline.aborted && !isRetryableVmJobError(error)) throw error;
     throw new AppError('CONFLICT', {
       message: `the policy was not saved, because its destination ${deadline.aborted ? 'did not respond' : `is unavailable: ${error.message}`}`,
-      hint: 'Check that the nodes can reach the destination, or choose another destination.',
+      hint: 'Check that the hosts can reach the destination, or choose another destination.',
     });
   });
 };

@@ -10,7 +10,7 @@ type Candidate = Pick<NodeInfo, 'name' | 'isReplica' | 'isTrusted' | 'capabiliti
 export const THIS_REPLICA = '(replica)';
 
 /** Names a host for a message, such as "node rack-4". */
-export const describeHost = (host: string): string => (host === THIS_REPLICA ? 'a replica' : `node ${host}`);
+export const describeHost = (host: string): string => (host === THIS_REPLICA ? 'a control plane host' : `host ${host}`);
 
 /**
  * Chooses the trusted host for a repository or an object.

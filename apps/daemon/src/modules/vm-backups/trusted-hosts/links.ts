@@ -26,8 +26,8 @@ const getSettings = ({ config, paths, searchPath, self }: LinksContext): Standal
 
 const resticMissingError = ({ self }: LinksContext): AppError =>
   new AppError('RESTIC_MISSING', {
-    message: `this operation requires restic on a trusted host, and neither replica ${self().name} nor a trusted node has it`,
-    hint: 'Run "apt install restic" on every replica, or trust a node that has restic with "quorate host set --trust NAME".',
+    message: `this operation requires restic on a trusted host, and neither host ${self().name} nor a trusted host has it`,
+    hint: 'Run "apt install restic" on every control plane host, or trust a host that has restic with "quorate host set --trust NAME".',
     data: { isFinal: true },
   });
 

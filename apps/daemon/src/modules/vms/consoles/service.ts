@@ -72,9 +72,9 @@ export const createConsoles = ({ links, findVm }: ConsolesDeps): Consoles => {
     const isVmAtLimit = [...streams[type]].filter((entry) => entry.id === id).length >= perVm;
     if (!isVmAtLimit && streams[type].size < total) return;
     const message = isVmAtLimit
-      ? `this replica has reached the limit of ${perVm} open ${type}s for VM ${name}`
-      : `this replica has reached the limit of ${total} open VM ${type}s`;
-    throw new AppError('RATE_LIMITED', { message, hint: `Close a ${type}, or connect through another replica.` });
+      ? `this host has reached the limit of ${perVm} open ${type}s for VM ${name}`
+      : `this host has reached the limit of ${total} open VM ${type}s`;
+    throw new AppError('RATE_LIMITED', { message, hint: `Close a ${type}, or connect through another host.` });
   };
   const openCounted = async (vm: ConsoleVm, type: StreamType, open: () => Promise<Duplex>): Promise<Duplex> => {
     requireCapacity(vm, type);
@@ -100,7 +100,7 @@ export const createConsoles = ({ links, findVm }: ConsolesDeps): Consoles => {
         });
       if (!links.connectedNodes().includes(vm.node))
         throw new AppError('NODE_UNREACHABLE', {
-          message: `node ${vm.node}, which hosts VM ${name}, is not responding`,
+          message: `host ${vm.node}, which runs VM ${name}, is not responding`,
         });
       requireCapacity(vm, type);
       return vm;

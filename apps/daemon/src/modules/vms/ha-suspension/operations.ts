@@ -107,8 +107,8 @@ export const createHaOperations = (deps: HaDeps) => {
         if (awaited.length === 0) return;
         if (clock.monotonic() >= untilMs)
           throw new AppError('TIMEOUT', {
-            message: `these nodes have not confirmed the suspension of HA: ${awaited.map(({ name }) => name).join(', ')}`,
-            hint: 'Reconnect each node. If a node is powered off, run "quorate host confirm-off NODE".',
+            message: `these hosts have not confirmed the suspension of HA: ${awaited.map(({ name }) => name).join(', ')}`,
+            hint: 'Reconnect each host. If a host is powered off, run "quorate host confirm-off NODE".',
           });
       }
     },
@@ -122,8 +122,8 @@ export const createHaOperations = (deps: HaDeps) => {
       const { name } = request;
       if (request.confirm !== name)
         throw new AppError('CONFIRMATION_REQUIRED', {
-          message: `if node ${name} is not powered off, its HA VMs will run twice and corrupt their disks`,
-          hint: 'Power off the host. Then send the request again with "confirm" set to the name of the node.',
+          message: `if host ${name} is not powered off, its HA VMs will run twice and corrupt their disks`,
+          hint: 'Power off the host. Then send the request again with "confirm" set to the name of the host.',
         });
       await confirm(deps, name, caller);
       return status(caller.signal);
@@ -162,13 +162,13 @@ const planConfirmation = async (deps: HaDeps, name: string, caller: Caller): Pro
   const node = (await deps.nodes(signal)).find((candidate) => candidate.name === name);
   if (node === undefined && stored.permit === null)
     throw new AppError('NOT_FOUND', {
-      message: `node ${name} does not exist`,
-      hint: 'Run "quorate cluster ha" to list the nodes.',
+      message: `host ${name} does not exist`,
+      hint: 'Run "quorate cluster ha" to list the hosts.',
     });
   if (node?.isAlive && !isReplaced(stored))
     throw new AppError('CONFLICT', {
-      message: `node ${name} is not off, because it still sends heartbeats`,
-      hint: 'Power off the host, and wait until the node is not ready.',
+      message: `host ${name} is not off, because it still sends heartbeats`,
+      hint: 'Power off the host, and wait until it is shown as not ready.',
     });
   const pins = stored.report?.pins ?? [];
   const isAwaited = mayBeDisarmed(stored) || awaitsNodes(await deps.restoreHold.read(signal));

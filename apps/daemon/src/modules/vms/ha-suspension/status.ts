@@ -73,7 +73,7 @@ export const renderHaMetrics = (status: HaStatus): Promise<string> => {
     registers,
   });
   for (const name of HaStatusSchema.shape.state.options) state.labels(name).set(Number(name === status.state));
-  const help = 'Number of nodes that have not confirmed the suspension of HA, or its end.';
+  const help = 'Number of hosts that have not confirmed the suspension of HA, or its end.';
   new Gauge({ name: 'quorate_ha_awaited_nodes', help, registers }).set(listAwaitedNodes(status).length);
   return registry.metrics();
 };

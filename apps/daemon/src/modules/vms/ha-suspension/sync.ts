@@ -113,7 +113,7 @@ const adoptSuspension = async (deps: HaDeps, { input, node, signal, stored }: Sy
   if (missing.length === 0 && !lacksAssumedHold) return stored.permit === null;
   const then = missing.map(({ name, agentId }) => putPermit(name, { agentId }));
   if (lacksAssumedHold || (!isSuspended && permit === null)) {
-    const reason = `node ${node} reported that HA was suspended before the cluster was restored`;
+    const reason = `host ${node} reported that HA was suspended before the cluster was restored`;
     const hold = { holder: ADMINISTRATOR_HOLDER, reason, by: 'quorate', since: new Date(clock.now()).toISOString() };
     const event = { type: 'ha.suspended', subject: hold.holder, detail: `Restored because ${reason}` } as const;
     then.push(putState({ id, holds: [hold] }), await events.toPut(event, signal));

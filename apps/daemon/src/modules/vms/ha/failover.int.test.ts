@@ -79,7 +79,7 @@ const recordVm = async (overrides: Partial<VmRecord> = {}, specOverrides: Partia
   await server.client.txn({ compares: [], then: [vms().put(record)] }, { signal });
   return spec;
 };
-const FENCED = { state: 'stopped', pid: null, detail: "the VM's HA lease has expired" };
+const FENCED = { state: 'stopped', pid: null, detail: "the VM's host did not respond within the HA failover delay" };
 const getStatus = async (replica: ReturnType<typeof startReplica>, name: string) =>
   (await replica.vms.get(name, signal)).status;
 const firstRun = ({ id }: VmSpec, isHeld = false) => ({ id, run: 'first', isHeld });
@@ -339,7 +339,7 @@ describe('failover', () => {
     const replica = startReplica(server.client, { nodes });
     await untilRestartedOn('n2', spec);
     expect(await readEvents('vm.restarted')).toEqual([
-      'Restarting VM web on node n2 because its node n1 is unreachable and can no longer run the VM',
+      'Restarting VM web on host n2 because its host n1 is unreachable and can no longer run the VM',
     ]);
     await expect(replica.hold('n1', firstRun(spec, true))).rejects.toMatchObject({ code: 'VM_BUSY' });
   });
@@ -481,13 +481,13 @@ describe('failover', () => {
 
   it.each([
     ['crashed', 'its QEMU process on n1 exited unexpectedly'],
-    ['stopped', 'it should be running, but its node n1 reported it as stopped'],
+    ['stopped', 'it should be running, but its host n1 reported it as stopped'],
   ] as const)('restarts a %s VM on the same node, and reports the reason', async (state, reason) => {
     const { spec, replica } = await runVm();
     n1.vms.set(spec.id, { spec, fence: '1', state });
     await replica.release('n1', firstRun(spec));
     await untilRestartedOn('n1', spec);
-    expect(await readEvents('vm.restarted')).toEqual([`Restarting VM web on node n1 because ${reason}`]);
+    expect(await readEvents('vm.restarted')).toEqual([`Restarting VM web on host n1 because ${reason}`]);
   });
 
   it('restarts a VM once when two replicas have both planned its restart', async () => {
@@ -545,7 +545,7 @@ describe('failover', () => {
     await expect.poll(() => readScheduled(spec), POLL_OPTIONS).toBeUndefined();
     expect(await readEvents('vm.failed')).toEqual([
       expect.stringMatching(
-        /until a suitable node is available: .*n1 is not ready; n2 has 384 MiB of unallocated memory/,
+        /until a suitable host is available: .*n1 is not ready; n2 has 384 MiB of unallocated memory/,
       ),
     ]);
   });

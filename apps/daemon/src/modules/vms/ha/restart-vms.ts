@@ -75,7 +75,7 @@ export const restartVms = async (
     if (typeof stranded === 'string') break;
     for (const { stored, message } of stranded) {
       strandedNames.add(stored.value.spec.name);
-      const failure = `cannot be restarted until a suitable node is available: ${message}`;
+      const failure = `cannot be restarted until a suitable host is available: ${message}`;
       if (!stored.value.isStranded)
         await updateUnclaimedVm(deps, { stored, change: { isStranded: true }, failure }, signal);
     }
@@ -228,12 +228,12 @@ const commitRestarts = async (
   const eventPuts = await Promise.all(
     restarted.map(({ stored, state, record: { spec, node } }) => {
       const losesKvm = getNode(stored.value.node)?.accel === 'kvm' && getNode(node)?.accel === 'tcg';
-      const note = losesKvm ? `. Node ${node} has no KVM, so the VM is emulated and much slower` : '';
+      const note = losesKvm ? `. Host ${node} has no KVM, so the VM is emulated and much slower` : '';
       const lostPool = getRequirements(spec).pools.find(({ name }) =>
         getNode(stored.value.node)?.lostPools?.includes(name),
       );
       const reason = restartReason(state, stored.value.node, lostPool?.name);
-      const detail = `Restarting VM ${spec.name} on node ${node} because ${reason}${note}`;
+      const detail = `Restarting VM ${spec.name} on host ${node} because ${reason}${note}`;
       return events.toPut({ type: 'vm.restarted', ...toVmSubject(spec), detail }, signal);
     }),
   );
@@ -261,9 +261,9 @@ const commitRestarts = async (
 };
 
 const restartReason = (state: UnclaimedVm['state'], node: string, lostPool?: string): string => {
-  if (state === 'lost') return `its node ${node} is unreachable and can no longer run the VM`;
-  if (lostPool !== undefined) return `its node ${node} lost storage pool ${lostPool}`;
+  if (state === 'lost') return `its host ${node} is unreachable and can no longer run the VM`;
+  if (lostPool !== undefined) return `its host ${node} lost storage pool ${lostPool}`;
   if (state === 'crashed') return `its QEMU process on ${node} exited unexpectedly`;
-  if (state === 'absent') return `it should be running, but its node ${node} has no record of it`;
-  return `it should be running, but its node ${node} reported it as ${state}`;
+  if (state === 'absent') return `it should be running, but its host ${node} has no record of it`;
+  return `it should be running, but its host ${node} reported it as ${state}`;
 };

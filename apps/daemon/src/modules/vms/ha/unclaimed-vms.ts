@@ -20,13 +20,13 @@ const NO_SUITABLE_NODE = 'NoSuitableNode';
 const START_FAILING = 'StartFailing';
 /** The attempts of about half a minute. A start often has to wait for a shorter time. */
 const REPORT_AFTER_ATTEMPTS = 8;
-const FENCED_DETAIL = "the VM's HA lease has expired";
+const FENCED_DETAIL = "the VM's host did not respond within the HA failover delay";
 
 /** Completes the sentence "VM NAME ..." for each reason why failover leaves a VM stopped. */
 export const GIVEN_UP_TEXTS = {
   RestartLimitReached: `crashed ${RESTART_LIMIT.maxRestarts + 1} times within 10 minutes and will not be restarted again automatically`,
   RevertInterrupted:
-    'was not restarted, because its node failed during a snapshot revert; start the VM and repeat the revert',
+    'was not restarted, because its host failed during a snapshot revert; start the VM and repeat the revert',
 };
 
 /** Returns why failover has left the VM stopped, or undefined if it has not, or if the VM was started since. */
@@ -117,7 +117,7 @@ export const reportFailingStart = async (
 ): Promise<void> => {
   if (job?.kind !== 'vm.start' || !job.error || vm.value.isStranded) return;
   if (isJobActive(job) && job.attempts < REPORT_AFTER_ATTEMPTS) return;
-  const message = `HA keeps trying to start the VM. The last attempt on node ${vm.value.node} failed: ${job.error.message.slice(0, MAX_CHANGE_ERROR_LENGTH)}`;
+  const message = `HA keeps trying to start the VM. The last attempt on host ${vm.value.node} failed: ${job.error.message.slice(0, MAX_CHANGE_ERROR_LENGTH)}`;
   if (deps.store.cache.status(vm.name).conditions.some((condition) => condition.message === message)) return;
   const condition = { type: SCHEDULED, status: 'false', reason: START_FAILING, message } as const;
   const update: ConditionsUpdate = (conditions) => withCondition(conditions, condition, deps.clock.now());

@@ -102,10 +102,10 @@ export const createClaims = (deps: Deps) => {
         throw mayStillRunError(spec.name, node, 'has not re-armed since HA was suspended');
     const holder = all.find(({ node }) => node !== exceptNode);
     if (holder?.arbiter !== undefined)
-      throw mayStillRunError(spec.name, holder.node, 'keeps the VM until another node has taken it over in Ceph');
+      throw mayStillRunError(spec.name, holder.node, 'keeps the VM until another host has taken it over in Ceph');
     if (holder !== undefined)
       throw vmBusyError(
-        `VM ${spec.name} may still be running on node ${holder.node}, whose HA lease expires within ${getLongestMs(deps) / 1_000} s unless it is renewed`,
+        `VM ${spec.name} may still be running on host ${holder.node}, which will power it off within ${getLongestMs(deps) / 1_000} s unless it reconnects`,
       );
   };
   return {
@@ -192,8 +192,9 @@ const renewClaim = async (deps: StoreDeps, held: HeldClaim, requester: Requester
   const grant = own.isRival ? await renewRival(deps, held, signal) : await nodeLeases.renewOne(request, requester);
   // A denial would kill the process, and the node's next heartbeat makes the renewal possible.
   if (grant === null && own.arbiter !== undefined)
-    throw new AppError('TIMEOUT', { message: `node ${own.node} has missed its heartbeats` });
-  if (grant === null) throw new AppError('JOB_LEASE_LOST', { message: "the VM's HA lease has expired" });
+    throw new AppError('TIMEOUT', { message: `host ${own.node} has missed its heartbeats` });
+  if (grant === null)
+    throw new AppError('JOB_LEASE_LOST', { message: "the VM's host did not respond within the HA failover delay" });
   // Only a request that follows a grant shows that the node has recorded the process, and will release its claim.
   if (grant.arbitration !== 'pending' || own.isRival || !request.isHeld) return grant;
   return (await claims.removeLease(own.kv, signal)) ? { ...grant, arbitration: 'active' } : null;
@@ -236,7 +237,7 @@ const mustStayStopped = ({ desired, task }: VmRecord): boolean =>
   desired === 'stopped' && (task === null || task.isDone || hasTaskTrait(task.kind, 'stopsVm'));
 
 const notAssignedError = (node: string): AppError =>
-  new AppError('JOB_LEASE_LOST', { message: `this VM must remain stopped or is not assigned to node ${node}` });
+  new AppError('JOB_LEASE_LOST', { message: `this VM must remain stopped or is not assigned to host ${node}` });
 
 /** Restored data has no claims, so the process waits there. Ceph can still confirm it, and it then gets its claim back. */
 const lapsedError = (isReclaimPeriod: boolean): AppError =>
@@ -246,17 +247,17 @@ const lapsedError = (isReclaimPeriod: boolean): AppError =>
 
 const previousClaimsError = (name: string, ttlSeconds: number): AppError =>
   vmBusyError(
-    `the cluster was restored or recovered, so VM ${name} may still be running on another node for up to ${ttlSeconds} s`,
+    `the cluster was restored or recovered, so VM ${name} may still be running on another host for up to ${ttlSeconds} s`,
   );
 
 const mayStillRunError = (name: string, node: string, reason: string): AppError =>
   new AppError('VM_BUSY', {
-    message: `VM ${name} may still be running on node ${node}, which ${reason}`,
-    hint: `Reconnect the node, or power it off and run "quorate host confirm-off ${node}".`,
+    message: `VM ${name} may still be running on host ${node}, which ${reason}`,
+    hint: `Reconnect the host, or power it off and run "quorate host confirm-off ${node}".`,
     data: { isFinal: false },
   });
 
-const heldByError = (node: string): AppError => vmBusyError(`node ${node} holds the HA lease of this VM`);
+const heldByError = (node: string): AppError => vmBusyError(`host ${node} may still be running this HA VM`);
 
 const vmBusyError = (message: string): AppError =>
-  new AppError('VM_BUSY', { message, hint: "Retry after the VM's HA lease has expired.", data: { isFinal: false } });
+  new AppError('VM_BUSY', { message, hint: 'Retry after the HA failover delay has passed.', data: { isFinal: false } });

@@ -376,7 +376,7 @@ it('keeps an import in its attempt until its node is reachable again', async () 
   const { jobId } = await importVm(replica);
   await untilJob(replica, jobId, {
     attempts: 1,
-    progress: { message: expect.stringContaining('waiting for node n1') },
+    progress: { message: expect.stringContaining('waiting for host n1') },
   });
   n1.afterCall = async () => undefined;
   await untilJob(replica, jobId, { phase: 'succeeded', attempts: 2 });

@@ -168,7 +168,7 @@ describe('a change of the spec', () => {
     runSignedVm(n2, spec);
     const replica = start();
     const progress = await waitFor(replica, await replica.vms.start(WEB, request()));
-    expect(progress.error).toMatchObject({ code: 'VM_STATE', message: 'VM web is running on node n2 instead of n1' });
+    expect(progress.error).toMatchObject({ code: 'VM_STATE', message: 'VM web is running on host n2 instead of n1' });
     expect([n1.vms.get(spec.id)?.state, (await readRecord())?.desired]).toEqual(['stopped', 'stopped']);
   });
 

@@ -208,7 +208,7 @@ const storeResult = async (deps: VmsDeps, update: ResultUpdate, signal: AbortSig
 };
 
 const toEvent = ({ vm: { name, value }, change: { power, state }, result }: ResultUpdate) => {
-  const location = `on node ${value.node}`;
+  const location = `on host ${value.node}`;
   if (power === null) return null;
   if (result.error !== null) {
     // Only the first failure is reported, because a start can be retried for a long time.

@@ -8,6 +8,6 @@ export const getCpuWarnings = (
 ): Warning[] => {
   const nodeCpus = nodes.find(({ name }) => name === node)?.cpus ?? 0;
   if (nodeCpus === 0 || spec.cpus <= nodeCpus) return [];
-  const message = `The VM has ${spec.cpus} vCPUs, which is more than node ${node} has CPUs. It runs more slowly and may fail to boot. Reduce its vCPUs.`;
+  const message = `The VM has ${spec.cpus} vCPUs, which is more than host ${node} has CPUs. It runs more slowly and may fail to boot. Reduce its vCPUs.`;
   return [{ code: 'VCPUS_EXCEED_NODE', message }];
 };

@@ -152,7 +152,7 @@ export const deleteVm = async (deps: VmsDeps, task: TaskContext): Promise<'remov
     deps.events.record({
       type: 'vm.deleted',
       ...toVmSubject(spec),
-      detail: `VM ${spec.name} was deleted from node ${node}`,
+      detail: `VM ${spec.name} was deleted from host ${node}`,
     });
   return 'removed';
 };

@@ -41,8 +41,8 @@ export const planEditedNics = async (
   const problem = bridges && changed.map((nic) => findBridgeProblem(nic, bridges)).find((entry) => entry !== null);
   if (problem)
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `cannot change the NICs of VM ${spec.name}, because node ${node} ${problem}`,
-      hint: 'Configure the bridge on that node, or migrate the VM to another node first.',
+      message: `cannot change the NICs of VM ${spec.name}, because host ${node} ${problem}`,
+      hint: 'Configure the bridge on that host, or migrate the VM to another host first.',
     });
   return nics;
 };

@@ -64,8 +64,8 @@ export const planEditedSettings = (
   const missing = findMissingCapabilities(nodes.find(({ name }) => name === node) ?? { name: node }, added);
   if (missing !== null)
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `cannot change VM ${spec.name}, because its node ${missing}`,
-      hint: 'Prepare the node, or migrate the VM to a suitable node first.',
+      message: `cannot change VM ${spec.name}, because its host ${missing}`,
+      hint: 'Prepare the host, or migrate the VM to a suitable host first.',
     });
   return changes;
 };

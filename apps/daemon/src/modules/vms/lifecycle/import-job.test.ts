@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import type { TaskContext } from '../state/tasks';
 import { delayFailureUntilNodeReturns } from './import-job';
 
-const UNREACHABLE = new AppError('NODE_UNREACHABLE', { message: 'node n1 is not connected' });
+const UNREACHABLE = new AppError('NODE_UNREACHABLE', { message: 'host n1 is not connected' });
 
 const failStep = (error: AppError) => {
   const clock = createFakeClock();

@@ -76,7 +76,7 @@ export const createImportTransfer = (deps: VmsDeps) => ({
       relay().catch(() => stream.destroy());
       await finished(stream.resume(), { writable: false });
     } catch (cause) {
-      throw new AppError('NODE_UNREACHABLE', { message: `node ${node} has interrupted the upload`, cause });
+      throw new AppError('NODE_UNREACHABLE', { message: `host ${node} has interrupted the upload`, cause });
     } finally {
       reading.abort();
       stream.destroy();
@@ -84,7 +84,7 @@ export const createImportTransfer = (deps: VmsDeps) => ({
   },
   /** Throws `IMPORT_SOURCE_INVALID`, `IMAGE_INVALID`, `UNSUPPORTED` for a missing tool, or `NODE_UNREACHABLE`. */
   decompressImport: async (input: z.infer<typeof CompressedStartSchema>, signal: AbortSignal) => {
-    const message = 'no node with QEMU is ready to decompress the source';
+    const message = 'no host with QEMU is ready to decompress the source';
     let failure: unknown = new AppError('NODE_UNREACHABLE', { message, hint: 'Run "quorate node list".' });
     const nodes = (await deps.nodes(signal)).filter((node) => isInService(node) && node.qemuVersion !== null);
     for (const { name: node } of nodes.slice(0, 3))
@@ -165,7 +165,7 @@ export const delayFailureUntilNodeReturns = <T>(clock: Clock, task: TaskContext,
   step.catch(async (error: unknown) => {
     const { record, run, call } = task;
     if (run.signal.aborted || !isAppError(error, 'NODE_UNREACHABLE')) throw error;
-    run.progress({ percent: null, message: `waiting for node ${record.node}, which is unreachable` });
+    run.progress({ percent: null, message: `waiting for host ${record.node}, which is unreachable` });
     const isUnreachable = () =>
       call(vmImportCalls.position, { jobId: run.id }).then(
         () => false,

@@ -171,8 +171,8 @@ const requireMovable = async (deps: VmsDeps, record: VmRecord, signal: AbortSign
   await requireStopped(deps, request, withTimeout(signal, QUERY_TIMEOUT_MS * 2)).catch((cause: unknown) => {
     if (signal.aborted || isAppError(cause, 'VM_STATE')) throw cause;
     throw new AppError('NODE_UNREACHABLE', {
-      message: `node ${record.node} has not confirmed that VM ${name} is stopped`,
-      hint: 'Retry when the node is ready.',
+      message: `host ${record.node} has not confirmed that VM ${name} is stopped`,
+      hint: 'Retry when the host is ready.',
       cause,
     });
   });

@@ -100,7 +100,7 @@ export const createPowerHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
     deps.events.record({
       type,
       ...toVmSubject(spec),
-      detail: `VM ${spec.name} ${type === 'vm.started' ? 'started' : 'stopped'} on node ${node}${suffix}`,
+      detail: `VM ${spec.name} ${type === 'vm.started' ? 'started' : 'stopped'} on host ${node}${suffix}`,
     });
   };
   const simpleHandler = (kind: TaskKindName, call: typeof vmCalls.reset) =>
@@ -112,7 +112,7 @@ export const createPowerHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
         // One call cannot be partly done, and a guest must not be reset or paused days after the request.
         task.run.allowFailure('keep');
         await task.call(call, task.fenced).catch((error: unknown) => {
-          throw isRejection(task, error) ? error : withOutcome('the node may have applied the request', error);
+          throw isRejection(task, error) ? error : withOutcome('the host may have applied the request', error);
         });
         return undefined;
       },

@@ -50,7 +50,7 @@ export const defineAndStart = async (deps: VmsDeps, { record, fenced, call }: Ta
   deps.events.record({
     type: 'vm.created',
     ...toVmSubject(spec),
-    detail: `VM ${spec.name} was created${record.desired === 'running' ? ' and started' : ''} on node ${record.node}`,
+    detail: `VM ${spec.name} was created${record.desired === 'running' ? ' and started' : ''} on host ${record.node}`,
   });
 };
 

@@ -46,8 +46,8 @@ export const requireUsableBridges = async (
       : spec.nics.map((nic) => findBridgeProblem(nic, bridges)).find(Boolean);
   if (!problem) return;
   throw new AppError('NODE_UNSCHEDULABLE', {
-    message: `cannot reboot VM ${spec.name}, because node ${node} ${problem}`,
-    hint: 'The VM keeps running. Configure the bridge on that node, or migrate the VM to another node first.',
+    message: `cannot reboot VM ${spec.name}, because host ${node} ${problem}`,
+    hint: 'The VM keeps running. Configure the bridge on that host, or migrate the VM to another host first.',
   });
 };
 
@@ -80,7 +80,7 @@ export const createRebootHandler = (deps: VmsDeps): TaskHandler =>
       deps.events.record({
         type: 'vm.rebooted',
         ...toVmSubject(record.spec),
-        detail: `VM ${name} was rebooted on node ${record.node}.`,
+        detail: `VM ${name} was rebooted on host ${record.node}.`,
       });
       return (current) => ({ ...current, desired: 'running' });
     },

@@ -154,7 +154,7 @@ describe('a rename', () => {
     await vms.rename(TO_API, request());
     await recordVm('stopped');
     for (const name of ['early', 'late']) expect((await vms.get(name, signal)).spec.spread).toEqual(['api']);
-    expect(JSON.stringify(await vms.explain('early', signal))).toContain('early should not share a node with api');
+    expect(JSON.stringify(await vms.explain('early', signal))).toContain('early should not share a host with api');
   });
 });
 

@@ -204,7 +204,7 @@ const startSuccessor = async (deps: VmsDeps, { vmId }: Payload, task: Committing
   const record = await findById(deps, vmId, run.signal);
   if (record === undefined) {
     run.allowFailure('undo');
-    throw new AppError('NOT_FOUND', { message: 'the new VM was deleted together with its node' });
+    throw new AppError('NOT_FOUND', { message: 'the new VM was deleted together with its host' });
   }
   // Otherwise, failover has started the new VM on another node.
   if (record.task?.jobId === run.id)

@@ -144,6 +144,6 @@ describe('planning a restore', () => {
   });
 
   it('rejects the identity of a VM that a node still has', async () => {
-    await expect(plan({}, { idsOnNode: [spec.id] })).rejects.toThrow('still exists on node n1');
+    await expect(plan({}, { idsOnNode: [spec.id] })).rejects.toThrow('still exists on host n1');
   });
 });

@@ -47,7 +47,7 @@ const requireOriginalGone = async ({ links, store }: VmsDeps, { id, name }: Temp
   // After a cluster restore, a node can have a VM that has not been adopted yet.
   const findOnNode = async (node: string) => {
     const response = await links.call({ node, call: vmCalls.list }, {}, options).catch(() => null);
-    return response?.vms.some((vm) => vm.id === id) ? [`on node ${node}`] : [];
+    return response?.vms.some((vm) => vm.id === id) ? [`on host ${node}`] : [];
   };
   const [location] =
     record === undefined ? (await Promise.all(links.connectedNodes().map(findOnNode))).flat() : ['under another name'];
@@ -139,7 +139,7 @@ const getPoolWarnings = ({ devices }: Template, pools: readonly PoolLocation[]):
   devices.disks.flatMap((disk, index) => {
     const { name } = pools[index] ?? {};
     if ((devices.pools?.[index] ?? name) === name) return [];
-    const message = `Disk ${getSlot(disk, index)} is restored to storage pool ${name}, because its original pool no longer exists, is not available on the node, or is not allowed in the project.`;
+    const message = `Disk ${getSlot(disk, index)} is restored to storage pool ${name}, because its original pool no longer exists, is not available on the host, or is not allowed in the project.`;
     return [{ code: 'POOL_CHANGED', message }];
   });
 

@@ -115,7 +115,7 @@ const revert = async (
   // Failover waits for a revert, which is only necessary once the revert may be writing the disks.
   if (!isResumed && (await hasLostItsNode(deps, record, run.signal)))
     throw new AppError('NODE_UNREACHABLE', {
-      message: `VM ${spec.name} was not reverted, because its node ${record.node} is not responding`,
+      message: `VM ${spec.name} was not reverted, because its host ${record.node} is not responding`,
       data: { isFinal: true },
     });
   try {

@@ -67,7 +67,7 @@ export const createUnmanagedOperations = (deps: VmsDeps, { sendNow }: ChangeHook
     const { signal } = context;
     if (confirm !== id)
       throw new AppError('CONFIRMATION_REQUIRED', {
-        message: `discarding VM ${id} powers it off and removes it from node ${node}, and requires confirmation`,
+        message: `discarding VM ${id} powers it off and removes it from host ${node}, and requires confirmation`,
         hint: `Send the request again with confirm=${id}.`,
       });
     const copy = await fetchCopy(deps, { node, id }, signal);
@@ -81,7 +81,7 @@ export const createUnmanagedOperations = (deps: VmsDeps, { sendNow }: ChangeHook
     await links.call({ node, call: vmCalls.stop }, { ...fenced, waitMs: 0, isForced: true }, options);
     await links.call({ node, call: vmCalls.undefine }, fenced, options);
     context.audit?.change({ target: id, before: { node, name: spec.name }, after: null });
-    const detail = `The unmanaged VM ${id} was discarded from node ${node} by ${context.actor.name}`;
+    const detail = `The unmanaged VM ${id} was discarded from host ${node} by ${context.actor.name}`;
     deps.events.record({ type: 'vm.deleted', subject: node, detail });
     const others = unmanaged.listOn(node).filter((vm) => vm.id !== id);
     unmanaged.set(node, others);
@@ -93,14 +93,14 @@ const fetchCopy = async (deps: VmsDeps, { node, id }: VmOnNode, signal: AbortSig
   const { copies, unreachable } = await fetchCopies(deps, { id, nodes: [node] }, signal);
   if (unreachable.length === 0) return copies[0];
   if (!(await deps.nodes(signal)).some(({ name }) => name === node)) throw notFoundError(nodeKind, node);
-  throw new AppError('NODE_UNREACHABLE', { message: `node ${node} did not report its VMs` });
+  throw new AppError('NODE_UNREACHABLE', { message: `host ${node} did not report its VMs` });
 };
 
 /** The caller must have read the VM store. */
 const requireUnmanaged = ({ store }: VmsDeps, { node, id }: VmOnNode, copy: NodeCopy | undefined): NodeCopy => {
   if (copy === undefined)
     throw new AppError('NOT_FOUND', {
-      message: `node ${node} has no VM with the ID ${id}`,
+      message: `host ${node} has no VM with the ID ${id}`,
       hint: 'Run "quorate vm list --unmanaged" to list the unmanaged VMs.',
     });
   const [managed] = store.cache.find('id', id).filter(({ value }) => getAllocatedNodes(value).includes(node));
@@ -108,7 +108,7 @@ const requireUnmanaged = ({ store }: VmsDeps, { node, id }: VmOnNode, copy: Node
   const name = managed?.name ?? store.cache.unreadable().find((unreadable) => unreadable === copy.spec.name);
   if (name !== undefined)
     throw new AppError('CONFLICT', {
-      message: `VM ${id} on node ${node} is already managed as ${name}`,
+      message: `VM ${id} on host ${node} is already managed as ${name}`,
       hint: `Run "quorate vm show ${name}".`,
     });
   requireNotMigrating(copy);
@@ -139,7 +139,7 @@ const writeAdoption = async (
   context.audit?.change({ target: name, before: null, after: toAuditedVm(record) });
   const generation = (existing?.metadata.generation ?? 0) + 1;
   const change = { id: changeId, generation, power: null, state: 'pending', error: null } as const;
-  const detail = `VM ${name} on node ${node} was adopted by ${actor.name}`;
+  const detail = `VM ${name} on host ${node} was adopted by ${actor.name}`;
   const event = await events.toPut({ type: 'vm.adopted', ...toVmSubject(record.spec), detail }, signal);
   const compares = [store.unchanged(name, existing?.modRevision ?? 0n), ...guard.compares];
   const then = [store.put({ ...record, change }), store.operations.removeForVm(id), event, ...guard.then];
@@ -156,8 +156,8 @@ const requireReplaceable = async (
   const statuses = (await fetchVmStatuses(deps, [value.node], signal)).get(value.node);
   if (statuses === undefined || statuses.has(input.id))
     throw new AppError('CONFLICT', {
-      message: `VM ${name} has the same ID, and its node ${value.node} ${statuses ? 'has that VM' : 'does not respond'}`,
-      hint: `Discard the copy on node ${input.node}. If node ${value.node} is permanently gone, delete that node with --force first.`,
+      message: `VM ${name} has the same ID, and its host ${value.node} ${statuses ? 'has that VM' : 'does not respond'}`,
+      hint: `Discard the copy on host ${input.node}. If host ${value.node} is permanently gone, delete that host with --force first.`,
     });
   if (toFullName(input.newName ?? getLocalName(name), input.toProject) !== name)
     throw new AppError('CONFLICT', {
@@ -234,7 +234,7 @@ const requireOwnVolumes = (spec: VmSpec, { inventory, pools }: PlacementState): 
     if (owner !== undefined)
       throw new AppError('IN_USE', {
         message: `volume ${volume.name} in storage pool ${name} belongs to VM ${owner.value.spec.name}`,
-        hint: 'The node may be compromised. Discard the unmanaged VM, and inspect the node.',
+        hint: 'The host may be compromised. Discard the unmanaged VM, and inspect the host.',
       });
   }
 };

@@ -25,8 +25,8 @@ export const waitForFirstNode = async (
   while ((await deps.nodes(signal)).length === 0) {
     if (clock.monotonic() > deadline)
       throw new AppError('STARTING', {
-        message: 'this replica is configured as a node, but the node has not registered yet',
-        hint: 'Retry when "quorate node list" shows the node. If it does not appear, check the log of this replica.',
+        message: 'this host is configured to run VMs, but its agent has not registered yet',
+        hint: 'Retry when "quorate node list" shows the host. If it does not appear, check the log of this host.',
       });
     await clock.sleep(POLL_MS, signal);
   }

@@ -100,7 +100,7 @@ describe('a drain', () => {
     const confirmed = [{ name: 'web', method: 'restart' as const }];
     expect((await replica.drain({ name: 'n1', confirmed }, CONTEXT)).tasks).toEqual([]);
     const { vms, tasks } = await replica.drain({ name: 'n1', allowDowntime: true }, CONTEXT);
-    expect(vms).toMatchObject([{ method: 'stop', reason: expect.stringContaining('no other node') }]);
+    expect(vms).toMatchObject([{ method: 'stop', reason: expect.stringContaining('no other host') }]);
     expect(await replica.jobs.show(tasks[0]?.jobId ?? '', signal)).toMatchObject({ kind: 'vm.stop' });
   });
 });

@@ -134,9 +134,9 @@ const planStep = async (
   const isRunning = mayBeRunning(deps, vm);
   const staying = { name, from: node, to: null, method: 'stay', isRunning, isBusy } as const;
   if (record.node !== node)
-    return job === null ? [] : [{ vm: { ...staying, reason: `job ${job.id} is migrating the VM to this node` } }];
+    return job === null ? [] : [{ vm: { ...staying, reason: `job ${job.id} is migrating the VM to this host` } }];
   if (!deps.links.connectedNodes().includes(node))
-    return [{ vm: { ...staying, isBusy: false, reason: `node ${node} is not connected` } }];
+    return [{ vm: { ...staying, isBusy: false, reason: `host ${node} is not connected` } }];
   if (job !== null && hasTaskTrait(job.kind, 'vacatesNode')) {
     const reason = `job ${job.id} (${job.kind}) is in progress`;
     return [{ vm: { ...staying, method: 'leaving', reason }, task: { name, node, jobId: job.id } }];

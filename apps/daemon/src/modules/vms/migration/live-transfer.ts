@@ -41,7 +41,7 @@ export const transferLive = async (deps: Deps, transfer: LiveTransfer): Promise<
     const reason = isFromQemu ? await readTargetExitReason(deps, transfer).catch(() => null) : null;
     if (reason === null) throw error;
     throw new AppError('QEMU_FAILED', {
-      message: `node ${transfer.to} failed to receive the VM: ${reason}`,
+      message: `host ${transfer.to} failed to receive the VM: ${reason}`,
       cause: error,
     });
   }
@@ -73,7 +73,7 @@ const connectAndTransfer = async (deps: Deps, transfer: LiveTransfer): Promise<T
     const pausedAtMs = await runSteps(deps, transfer, null).catch((cause: unknown) => {
       // QEMU reports only that its socket broke, and that error would not be retried.
       if (!isAppError(cause, 'QEMU_FAILED') || channel.isOpen()) throw cause;
-      throw new AppError('NODE_UNREACHABLE', { message: `lost the connection to node ${from} or ${to}`, cause });
+      throw new AppError('NODE_UNREACHABLE', { message: `lost the connection to host ${from} or ${to}`, cause });
     });
     return { relayReason, pausedAtMs };
   });

@@ -109,9 +109,9 @@ export const createMigrationHandler = (deps: VmsDeps) =>
         const isTransient = record.spec.ha && isAppError(error) && error.code !== 'QEMU_FAILED';
         if (isTransient)
           throw new AppError('NODE_UNREACHABLE', {
-            message: `VM ${name} was migrated, but cannot resume on node ${route.to} yet: ${error.message}`,
+            message: `VM ${name} was migrated, but cannot resume on host ${route.to} yet: ${error.message}`,
           });
-        throw withOutcome(`VM ${name} was migrated to node ${route.to}, but has not resumed`, error);
+        throw withOutcome(`VM ${name} was migrated to host ${route.to}, but has not resumed`, error);
       });
       const settledAtMs = deps.clock.monotonic();
       await releaseSource();
@@ -197,7 +197,7 @@ const findTargetOutage = async (
   const lost = nodes.find(({ name }) => name === to)?.lostPools?.find((name) => pools.includes(name));
   if (lost === undefined) return undefined;
   return new AppError('POOL_UNUSABLE', {
-    message: `cannot migrate VM ${record.spec.name}: storage pool ${lost} is not responding on node ${to}`,
+    message: `cannot migrate VM ${record.spec.name}: storage pool ${lost} is not responding on host ${to}`,
     hint: `Migrate the VM again when "quorate storage show ${lost}" reports no problem.`,
   });
 };
@@ -222,7 +222,7 @@ const commitMigration = async (
 ): Promise<void> => {
   const { events, store } = deps;
   const { name } = spec;
-  const detail = `VM ${name} was migrated ${from === to ? `on node ${to}` : `from ${from} to ${to}`}${pool === null ? '' : ` and now uses storage pool ${pool}`}${eventSuffix}`;
+  const detail = `VM ${name} was migrated ${from === to ? `on host ${to}` : `from ${from} to ${to}`}${pool === null ? '' : ` and now uses storage pool ${pool}`}${eventSuffix}`;
   const event = await events.toPut({ type: 'vm.migrated', ...toVmSubject(spec), detail }, run.signal);
   const finishedAt = new Date(deps.clock.now()).toISOString();
   deps.failpoint('migration.transferred');

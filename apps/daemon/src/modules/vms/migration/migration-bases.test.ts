@@ -50,6 +50,6 @@ describe('a migration out of an RBD pool', () => {
     const choose = (nodes: string[]) =>
       planConversions(plan, { from: 'a', to: 'b' }, [{ place, isShared: true, nodes }]);
     expect([...choose(['a', 'b']).values()]).toEqual(['b']);
-    expect(() => choose(['a'])).toThrow('neither node a nor node b');
+    expect(() => choose(['a'])).toThrow('neither host a nor host b');
   });
 });

@@ -31,7 +31,7 @@ export const requireSameBases = async (source: TaskContext['call'], { spec, copi
     if (base !== undefined && base !== bases.get(slot)?.name)
       throw new AppError('IMAGE_INVALID', {
         message: `VM ${spec.name} cannot be migrated, because disk ${slot} is based on an earlier image named ${image}, which has different content`,
-        hint: 'Back up the VM and restore the backup on the other node. A restored VM does not depend on an image.',
+        hint: 'Back up the VM and restore the backup on the other host. A restored VM does not depend on an image.',
       });
   }
 };
@@ -67,8 +67,8 @@ export const planConversions = (
     if (route.from === route.to || isSharedWith(to, route.from)) return route.from;
     if (isSharedWith(from, route.to)) return route.to;
     throw rejection(
-      `neither node ${route.from} nor node ${route.to} can access both pools`,
-      `Add both nodes to storage pool ${name} with "quorate storage set".`,
+      `neither host ${route.from} nor host ${route.to} can access both pools`,
+      `Add both hosts to storage pool ${name} with "quorate storage set".`,
     );
   };
   const converted = copies.filter(({ from, to }) => !storesFiles(from) || !storesFiles(to));

@@ -48,7 +48,7 @@ describe('migration limits', () => {
       { from: 'c', to: 'b', run: { signal: cancellation.signal, progress } },
       neverFinish,
     );
-    await expect.poll(() => progress.mock.lastCall?.[0].message).toBe('waiting for other migrations on node b');
+    await expect.poll(() => progress.mock.lastCall?.[0].message).toBe('waiting for other migrations on host b');
     cancellation.abort(new Error('canceled'));
     await expect(waiting).rejects.toThrow('canceled');
     const checkWhileWaiting = () => expect.unreachable('the VM is down');

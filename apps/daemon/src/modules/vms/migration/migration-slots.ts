@@ -38,7 +38,7 @@ export const withMigrationSlots = async <T>(
     for (const node of [...new Set([from, to])].sort()) {
       const { isFull, bytesPerSecond } = await links.call({ node, call: migrationCalls.limits }, {}, { signal });
       if (bytesPerSecond > 0) rates.push(bytesPerSecond);
-      if (isFull) run.progress({ percent: null, message: `waiting for other migrations on node ${node}` });
+      if (isFull) run.progress({ percent: null, message: `waiting for other migrations on host ${node}` });
       const opening = links.open({ node, stream: migrationStreams.slot }, { project }, signal);
       while ((await Promise.race([opening, setTimeout(CHECK_INTERVAL_MS, null)])) === null) checkWhileWaiting?.();
       const slot = await opening;

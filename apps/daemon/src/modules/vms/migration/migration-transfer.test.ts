@@ -36,7 +36,7 @@ const mark = ({ acceptedDowntime, isRestartNeeded = false, kvmProblem }: Scenari
 it('rejects a target that has lost its KVM device', async () => {
   await expect(mark({ kvmProblem: 'no /dev/kvm' })).rejects.toMatchObject({
     code: 'NODE_UNSCHEDULABLE',
-    message: 'the target node cannot run VM web, because KVM is not available: no /dev/kvm',
+    message: 'the target host cannot run VM web, because KVM is not available: no /dev/kvm',
   });
 });
 

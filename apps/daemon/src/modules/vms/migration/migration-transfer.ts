@@ -231,14 +231,14 @@ export const observeProcess = async (
   const problem = hosts[1].networkProblem;
   if (problem !== undefined && hasOverlayNic(found.spec))
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `the target node cannot run VM ${found.spec.name}: ${problem.message}`,
+      message: `the target host cannot run VM ${found.spec.name}: ${problem.message}`,
       hint: problem.hint,
     });
   const { kvmProblem } = hosts[1];
   if (kvmProblem !== undefined && !getVmSettings(found.spec).emulate)
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `the target node cannot run VM ${found.spec.name}, because KVM is not available: ${kvmProblem}`,
-      hint: 'Repair KVM on the node, or migrate the VM to another node.',
+      message: `the target host cannot run VM ${found.spec.name}, because KVM is not available: ${kvmProblem}`,
+      hint: 'Repair KVM on the host, or migrate the VM to another host.',
     });
   return { status: found.status, hosts };
 };
@@ -267,7 +267,7 @@ const planSavedMemory = (
   const blocker = findMemoryMigrationBlocker({ ...status, spec, hosts });
   const remedy = status.isRestartNeeded
     ? 'Revert the pending changes with "quorate vm set"'
-    : "Specify the VM's current node with --node and another pool with --pool";
+    : "Specify the VM's current host with --node and another pool with --pool";
   if (blocker !== null) return reject(blocker, `${remedy}, or ${resume}.`);
   return { pool, name: `${getVolumePrefix(spec)}-memory-${attempt}.raw`, format: 'raw' };
 };

@@ -115,7 +115,7 @@ const createNodeCallers = ({ links }: VmsDeps, signal: AbortSignal) => {
         return await links.call({ node, call }, input, { signal: withTimeout(signal, NODE_TIMEOUT_MS) });
       } catch (cause) {
         signal.throwIfAborted();
-        const error = new AppError('NODE_UNREACHABLE', { message: `node ${node} did not respond`, cause });
+        const error = new AppError('NODE_UNREACHABLE', { message: `host ${node} did not respond`, cause });
         failures.set(node, error);
         throw error;
       }
@@ -139,8 +139,8 @@ const planRequirements = async (deps: VmsDeps, input: RequirementsInput, signal:
   if (isNewPool) await requireAllowedPool(deps.resources, { project: spec.project, pool: name }, signal);
   if (target.node === from && !isNewPool)
     throw new AppError('INVALID_INPUT', {
-      message: `VM ${spec.name} is already on node ${from}`,
-      hint: 'Specify a different node, or omit the node to have one selected automatically.',
+      message: `VM ${spec.name} is already on host ${from}`,
+      hint: 'Specify a different host, or omit the host to have one selected automatically.',
     });
   if (name !== undefined && spec.ha && !getPool(name).isShared)
     throw new AppError('INVALID_INPUT', {

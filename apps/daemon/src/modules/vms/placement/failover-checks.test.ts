@@ -75,14 +75,14 @@ it('predicts a restart on a healthy node, and asks each node for its bridges onl
 
 it.each([
   ['node b has no bridge named br0', { bridges: { bridges: [], details: [] } }],
-  ['node b did not report its network bridges', { bridges: null }],
+  ['host b did not report its network bridges', { bridges: null }],
   ['node b cannot use VLAN 7', { bridges: toBridges({ isVlanAware: false }) }],
   ['node b has an MTU of 1500', { bridges: toBridges({ mtu: 1_500 }) }],
   ['node b has no working network service', { serviceError: 'it has crashed' }],
   ['the mount has no locks', { haProblem: 'the mount has no locks' }],
   ['b has 0 MiB free in storage pool nas', { freeBytes: 0 }],
   ['b does not have storage pool archive', { archiveNodes: ['a'] }],
-  ['node a has an unsafe mount of pool nas', { unsafeSourcePools: ['nas'] }],
+  ['host a has an unsafe mount of pool nas', { unsafeSourcePools: ['nas'] }],
 ])('predicts no restart if %s', async (problem, changes) => {
   const stranded = { restartsOn: null, problem: expect.stringContaining(problem) };
   expect((await simulate(changes)).outcomes).toMatchObject([stranded, stranded]);

@@ -43,7 +43,7 @@ export const probePools = async (
       rejections.push({ code: 'NODE_UNSCHEDULABLE', message: unsafeForHaError(name, problem).message });
     if (bytes === null) continue;
     if (nodes.find((info) => info.name === node)?.lostPools?.includes(name)) {
-      rejections.push({ code: 'POOL_UNUSABLE', message: `storage pool ${name} is not responding on node ${node}` });
+      rejections.push({ code: 'POOL_UNUSABLE', message: `storage pool ${name} is not responding on host ${node}` });
       continue;
     }
     const freeBytes = await deps.pools.getFreeBytes(pool(name).place, node, signal);
@@ -72,6 +72,6 @@ export const probeNetworks = async (
       error === null || nics.every(isBridged) ? null : `has no working network service (${error})`,
       nics.filter(isBridged).map(findProblem).find(Boolean),
     ].flatMap((problem): Rejection[] =>
-      problem ? [{ code: 'NODE_UNSCHEDULABLE', message: `node ${node} ${problem}` }] : [],
+      problem ? [{ code: 'NODE_UNSCHEDULABLE', message: `host ${node} ${problem}` }] : [],
     );
 };

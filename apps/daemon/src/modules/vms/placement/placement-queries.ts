@@ -27,7 +27,7 @@ import { findVm } from '../state/tasks';
 import { addFailoverChecks } from './failover-checks';
 import { getRequirements, type PlacementState, readPlacementState } from './placement-state';
 
-const NO_QUORUM_PROBLEM = 'without quorum, HA VMs lose their leases and cannot be restarted';
+const NO_QUORUM_PROBLEM = 'without quorum, HA VMs cannot be restarted';
 
 /** Creates the read-only API methods of the scheduler. */
 export const createPlacementQueries = (deps: VmsDeps) => ({
@@ -54,8 +54,8 @@ export const createPlacementQueries = (deps: VmsDeps) => ({
     const unknownNode = input.nodes.find((name) => !state.nodes.some((node) => node.name === name));
     if (unknownNode !== undefined)
       throw new AppError('NOT_FOUND', {
-        message: `node ${unknownNode} does not exist`,
-        hint: 'Run "quorate node list" to list the nodes.',
+        message: `host ${unknownNode} does not exist`,
+        hint: 'Run "quorate node list" to list the hosts.',
       });
     const nodes = state.nodes
       .filter(({ name, isReplica }) => input.nodes.includes(name) || (isReplica && input.replicas.includes(name)))

@@ -199,7 +199,7 @@ export const getRestartRequirements = (spec: VmSpec) => {
 export const findRestartBlocker = (spec: VmSpec, node: Pick<NodeInfo, 'name' | 'haUnsafePools'> | undefined) => {
   const unsafePool = getRequirements(spec).pools.find(({ name }) => node?.haUnsafePools?.includes(name));
   if (node === undefined || unsafePool === undefined) return null;
-  return `node ${node.name} has an unsafe mount of pool ${unsafePool.name} and may still write to the disks; correct the mount, or power off the node and start the VM manually`;
+  return `host ${node.name} has an unsafe mount of pool ${unsafePool.name} and may still write to the disks; correct the mount, or power off the host and start the VM manually`;
 };
 
 /** Returns a VM's rules after a request. */
@@ -226,7 +226,7 @@ const createDevicePlanner =
     if ('devices' in result) return result.devices;
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `VM ${vm.name} cannot get its devices: ${result.problem}`,
-      hint: 'Run "quorate host device list". Remove the device from another VM, or migrate this VM to a node with a free one first.',
+      hint: 'Run "quorate host device list". Remove the device from another VM, or migrate this VM to a host with a free one first.',
     });
   };
 

@@ -70,7 +70,7 @@ describe('creating VMs', () => {
     const large = { ...fakeNode('large'), memoryBytes: 8_192 * MIB, isAlive: false };
     const replica = startReplica(server.client, { nodes: [fakeNode('small'), large] });
     const tooLarge = { memory: '8000MiB' };
-    const message = 'VM db requires 8000 MiB of memory, but the largest node provides 7680 MiB';
+    const message = 'VM db requires 8000 MiB of memory, but the largest host provides 7680 MiB';
     await expect(create(replica, { name: 'db', ...tooLarge, powerState: 'stopped' })).rejects.toThrow(message);
     await create(replica, { name: 'db', memory: '7680MiB', powerState: 'stopped' });
     await untilIdle('db');
@@ -131,7 +131,7 @@ describe('placement rules', () => {
     expect((await replica.vms.explain('db1', signal)).nodes).toMatchObject([
       { node: 'n1', verdict: 'chosen', rank: 1 },
       { node: 'n4', verdict: 'suitable', rank: 2 },
-      { node: 'n2', verdict: 'rejected', reasons: ['n2 does not match the node selector "disk=ssd"'] },
+      { node: 'n2', verdict: 'rejected', reasons: ['n2 does not match the host selector "disk=ssd"'] },
       { node: 'n3', verdict: 'rejected', reasons: [expect.stringContaining('n3 has VM db2')] },
     ]);
     expect(await replica.vms.migrate({ name: 'db1' }, requestWithKey('b'))).toMatchObject({ node: 'n4' });

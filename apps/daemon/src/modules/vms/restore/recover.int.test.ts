@@ -68,7 +68,7 @@ it('needs a backup if no node can use the shared pool', async () => {
 
 it('does not recover a VM that runs on another node', async () => {
   other.vms.set(SPEC.id, { spec: SPEC, fence: '1', state: 'running' });
-  await expect((await loseVm())()).rejects.toThrow('is running on node n2');
+  await expect((await loseVm())()).rejects.toThrow('is running on host n2');
 });
 
 it('recovers a VM from restored data only if every other node responds or is vacant', async () => {

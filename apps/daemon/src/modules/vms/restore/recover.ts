@@ -124,7 +124,9 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
   const { request, cluster, signal } = planning;
   await requireNoActiveJob(deps, record, signal);
   if (record.lost === undefined)
-    throw new AppError('VM_BUSY', { message: 'the VM changed during the restore, or still has an HA lease' });
+    throw new AppError('VM_BUSY', {
+      message: 'the VM changed during the restore, or may still be running as an HA VM',
+    });
   if (request.isSameNode) await requireNotOnOtherNode(deps, record, planning);
   const surviving = await findSurvivingVolumes(deps, record.spec, planning);
   // The VM can run without the memory of a snapshot, which may have been deleted since the cluster backup.
@@ -161,11 +163,11 @@ const requireNotOnOtherNode = async (deps: VmsDeps, record: VmRecord, { request,
   const nodes = located.holders.filter((node) => node !== record.node);
   const { copies, unreachable } = await fetchCopies(deps, { id: record.spec.id, nodes }, signal);
   const running = copies.find(({ status }) => hasProcess(status.state));
-  if (running !== undefined) throw new AppError('VM_BUSY', { message: `the VM is running on node ${running.node}` });
+  if (running !== undefined) throw new AppError('VM_BUSY', { message: `the VM is running on host ${running.node}` });
   const silent = [...located.unreachable, ...unreachable].filter((node) => !request.vacantNodes?.includes(node));
   if (record.unconfirmedAbove === undefined || silent.length === 0) return;
   throw new AppError('NODE_UNREACHABLE', {
-    message: `the cluster was restored or recovered, so the VM may be running on ${silent.join(', ')}; start, replace or delete each of these nodes first`,
+    message: `the cluster was restored or recovered, so the VM may be running on ${silent.join(', ')}; start, replace or delete each of these hosts first`,
   });
 };
 
@@ -281,7 +283,7 @@ const findFallbackPools = async ({ links }: VmsDeps, spec: VmSpec, { request, cl
     if (await Promise.any(checks).catch(() => null)) continue;
     if (request.fallbackPool === undefined)
       throw new AppError('POOL_UNUSABLE', {
-        message: `no node can use storage pool ${name}; provide its storage on the new nodes, or use --fallback-pool`,
+        message: `no host can use storage pool ${name}; provide its storage on the new hosts, or use --fallback-pool`,
       });
     fallbacks.set(name, cluster.pool(request.fallbackPool).place);
   }

@@ -104,7 +104,7 @@ export const requireAllowedOnHold = async (
   const { before, after, targetNode = after.node } = write;
   const listMacs = ({ spec }: VmRecord) => spec.nics.map(({ mac, network }) => `${network.name}/${mac}`);
   if (before?.node === targetNode && listMacs(after).every((mac) => listMacs(before).includes(mac))) return;
-  throw onHoldError(`nodes keep their network state, and cannot connect a new NIC of VM ${after.spec.name}`);
+  throw onHoldError(`hosts keep their network state, and cannot connect a new NIC of VM ${after.spec.name}`);
 };
 
 const requireMayRun = ({ desired, spec }: VmRecord): void => {

@@ -28,7 +28,7 @@ export const adoptSignedVm = async (
 ): Promise<UnmanagedReason | null> => {
   const [reported] = (await fetchCopies(deps, { id, nodes: [node] }, signal)).copies;
   if (reported === undefined)
-    throw new AppError('NODE_UNREACHABLE', { message: `node ${node} did not return the record of VM ${id}` });
+    throw new AppError('NODE_UNREACHABLE', { message: `host ${node} did not return the record of VM ${id}` });
   if (typeof reported.verified === 'string') return reported.verified;
   const { holders } = await locateOnAllNodes(deps, reported, signal);
   const fetched = await fetchCopies(deps, { id, nodes: holders.filter((other) => other !== node) }, signal);
@@ -43,7 +43,7 @@ export const adoptSignedVm = async (
     // Both checks follow the read of the guard, which every adoption and every deletion changes.
     if (deps.store.cache.find('id', id).length > 0) return null;
     if (await wasDeleted(deps, signed, signal)) return 'deleted';
-    const summary = `Adopted VM ${spec.name} from its signed record on node ${signed.node}.`;
+    const summary = `Adopted VM ${spec.name} from its signed record on host ${signed.node}.`;
     const event = { type: 'vm.adopted', ...toVmSubject(spec), detail: [summary, ...notes].join(' ') } as const;
     const compares = [deps.store.unchanged(spec.name, 0n), ...guard.compares];
     const record = toRecord(newest, spec);

@@ -59,7 +59,7 @@ export const withResult = (record: VmRecord, result: ChangeResult, state: VmRepo
 };
 
 type Progress = Omit<Condition, 'since' | 'type'>;
-const APPLIED: Progress = { status: 'true', reason: 'Applied', message: 'The node has applied the spec.' };
+const APPLIED: Progress = { status: 'true', reason: 'Applied', message: 'The host has applied the spec.' };
 
 /** Describes the progress of a change. `isNodeAlive` is false while the VM's node sends no heartbeats. */
 export const describeChange = ({ node }: VmRecord, change: SpecChange, isNodeAlive: boolean): Progress => {
@@ -67,14 +67,14 @@ export const describeChange = ({ node }: VmRecord, change: SpecChange, isNodeAli
   if (state === 'applied') return APPLIED;
   if (error !== null) return { status: 'false', reason: getFailureReason(change), message: error.message };
   if (!isNodeAlive) {
-    const message = `Node ${node} is not responding. The change is applied when the node returns.`;
+    const message = `Host ${node} is not responding. The change is applied when the host returns.`;
     return { status: 'unknown', reason: 'NodeUnreachable', message };
   }
   if (power?.state === 'stopped' && power.waitMs > 0)
     return { status: 'unknown', reason: 'ShuttingDown', message: 'Waiting for the guest to shut down.' };
-  if (power === null) return { status: 'unknown', reason: 'Pending', message: `Node ${node} is applying the spec.` };
+  if (power === null) return { status: 'unknown', reason: 'Pending', message: `Host ${node} is applying the spec.` };
   const [reason, action] = power.state === 'running' ? ['Starting', 'starting'] : ['Stopping', 'powering off'];
-  return { status: 'unknown', reason, message: `Node ${node} is ${action} the VM.` };
+  return { status: 'unknown', reason, message: `Host ${node} is ${action} the VM.` };
 };
 
 const getFailureReason = ({ power, error }: SpecChange): string => {

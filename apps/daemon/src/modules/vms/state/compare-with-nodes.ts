@@ -167,14 +167,14 @@ const describeUnconfirmed = ({ node, spec }: VmRecord, copies: readonly Report[]
     return toChange(
       spec,
       'kept',
-      `No node has reported this VM, whose record names node ${node} and project ${spec.project}. It may have been deleted, changed or moved after the backup.`,
+      `No host has reported this VM, whose record names host ${node} and project ${spec.project}. It may have been deleted, changed or moved after the backup.`,
     );
-  const found = copies.map((copy) => `Node ${copy.node} has it as ${copy.spec.name} (${copy.status.state}).`);
+  const found = copies.map((copy) => `Host ${copy.node} has it as ${copy.spec.name} (${copy.status.state}).`);
   return toChange(spec, 'adopted', `The record follows the VM. ${found.join(' ')}`);
 };
 
 const describeUnknown = ({ node, spec, status }: Report): RecordChange =>
-  toChange(spec, 'adopted', `Node ${node} has this VM (${status.state}), which the restored data lacks.`);
+  toChange(spec, 'adopted', `Host ${node} has this VM (${status.state}), which the restored data lacks.`);
 
 /** A VM that several nodes have gets one entry. */
 const listChanges = (pass: Pass, changes: readonly RecordChange[]): Promise<void> => {
@@ -193,7 +193,7 @@ const finishPass = async (deps: VmsDeps, pass: Pass, nodes: readonly string[]): 
       toChange(
         vm,
         'adopted',
-        `The VM on node ${vm.node} stays unmanaged (${vm.reason}). Unless you run "quorate vm unmanaged adopt", its NICs are blocked after the hold.`,
+        `The VM on host ${vm.node} stays unmanaged (${vm.reason}). Unless you run "quorate vm unmanaged adopt", its NICs are blocked after the hold.`,
       ),
     );
   await listChanges(pass, unmanaged);

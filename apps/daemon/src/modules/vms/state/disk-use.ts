@@ -50,7 +50,7 @@ export const requireClosedDisks = async (
     if (use === 'closed' && requiresLocks && usesFileLocks && pool.supportsLocks !== true)
       throw new AppError('IN_USE', {
         message: `VM ${spec.name} was not deleted, because ${subject} still exists, and the pool's file locks cannot show whether another host uses it`,
-        hint: `Add the nodes that joined after the cluster backup. If no host runs the VM, move its disks out of ${volume.pool.path}, and delete the VM again.`,
+        hint: `Add the hosts that joined after the cluster backup. If no host runs the VM, move its disks out of ${volume.pool.path}, and delete the VM again.`,
       });
   }
 };

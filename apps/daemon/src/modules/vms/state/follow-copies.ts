@@ -55,7 +55,7 @@ const followCopy = async (
   const metadata = { ...base.metadata, ...signed.metadata, createdBySet };
   const { node, seedDigests } = signed;
   const followed: VmRecord = { ...base, node, spec, metadata, seedDigests, lost: undefined };
-  const summary = `The record of VM ${spec.name} was updated from its signed copy on node ${node}.`;
+  const summary = `The record of VM ${spec.name} was updated from its signed copy on host ${node}.`;
   const event = { type: 'vm.adopted', ...toVmSubject(spec), detail: [summary, ...notes].join(' ') } as const;
   const compares = [
     store.unchanged(name, modRevision),

@@ -105,7 +105,7 @@ const addMigrationMetrics = ({ store }: VmsDeps, registry: Registry): void => {
   );
   const relayed = createGauge(
     'quorate_vm_last_migration_relayed',
-    "Whether a replica relayed the data of the VM's last migration (1).",
+    "Whether a control plane host relayed the data of the VM's last migration (1).",
   );
   for (const { name, value } of store.cache.all()) {
     if (value.lastMigration === undefined) continue;

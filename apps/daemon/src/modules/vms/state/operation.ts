@@ -99,7 +99,7 @@ export const outlastsForcedStop = async (deps: VmsDeps, record: VmRecord, signal
 export const requireNotLost = ({ lost, spec }: VmRecord): void => {
   if (lost === undefined) return;
   throw new AppError('VM_STATE', {
-    message: `VM ${spec.name} was lost with its node and has not been restored yet`,
+    message: `VM ${spec.name} was lost with its host and has not been restored yet`,
     hint: 'Run "quorate cluster site restore".',
   });
 };

@@ -4,7 +4,7 @@ import { createProcessSearch } from './process-search';
 
 const setUp = (states: Record<string, Record<string, string>>) => {
   const call = vi.fn(async ({ node }: { node: string }) => {
-    if (states[node] === undefined) throw new Error('the node is not connected');
+    if (states[node] === undefined) throw new Error('the host is not connected');
     return { vms: Object.entries(states[node]).map(([id, state]) => ({ id, state })) };
   });
   const links = { call } as unknown as NodeLinks;

@@ -146,7 +146,7 @@ const getConditions = (deps: StatusSources, vm: VmResource): Vm['status']['condi
   const { node, spec } = vm.value;
   const { reportedAtMs, conditions } = deps.store.cache.status(vm.name);
   const silence = getSilence(deps, node);
-  const silent = { status: 'unknown', reason: 'NodeNotReady', message: `Node ${node} is not responding.` } as const;
+  const silent = { status: 'unknown', reason: 'NodeNotReady', message: `Host ${node} is not responding.` } as const;
   const reported = isMissing({ conditions }) ? MISSING_CONDITION : toReadyCondition(getReport(deps, vm));
   const ready = {
     ...(getVmState(deps, vm) === 'creating' ? CREATING_CONDITION : reported),
@@ -167,8 +167,8 @@ const toStatusFields = (deps: VmsDeps, vm: VmResource) => {
   const state = getVmState(deps, vm);
   const details: Partial<Record<VmState, string>> = {
     stalled: `waiting for storage pool ${listStalledPools(vm.value.spec, report).join(', ')}`,
-    unknown: silence === null ? `node ${node} has not reported this VM` : `node ${node} is not responding`,
-    missing: 'no node has this VM',
+    unknown: silence === null ? `host ${node} has not reported this VM` : `host ${node} is not responding`,
+    missing: 'no host has this VM',
   };
   return {
     state,

@@ -144,7 +144,7 @@ export const reconcile = async (deps: VmsDeps, node: string): Promise<boolean> =
   }
   // Start over, to compare the new records in their current state.
   if (steps.has('changed')) return reconcile(deps, node);
-  if (steps.has('outdated')) throw conflictError(`on node ${node}`);
+  if (steps.has('outdated')) throw conflictError(`on host ${node}`);
   deps.unmanaged.set(node, unmanaged);
   const reportedIds = new Set(vms.map(({ spec }) => spec.id));
   let isComplete = unmanaged.length === 0 && !steps.has('wait');
@@ -237,7 +237,7 @@ export const handleStatusReport = async (
     const desiredState = isBusy || (ha && status.state === 'crashed') ? record.desired : toDesiredState(status);
     // A power-off has a detail only if the guest did not cause it.
     const action = status.state === 'powered-off' && status.detail !== null ? 'was powered off' : message;
-    const detail = `VM ${name} on node ${node} ${action}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
+    const detail = `VM ${name} on host ${node} ${action}${status.detail === null ? '' : `: ${status.detail.slice(0, 300)}`}`;
     const then = [
       store.put({ ...record, desired: desiredState, reportedSince: status.since }),
       await events.toPut({ type, ...toVmSubject(record.spec), detail }, signal),

@@ -32,5 +32,5 @@ export const requireNotRunningElsewhere = async (
   // A replica that is stopping gets no answers, which must not pass the check.
   deps.signal.throwIfAborted();
   if (other !== undefined)
-    throw new AppError('VM_STATE', { message: `VM ${spec.name} is running on node ${other} instead of ${node}` });
+    throw new AppError('VM_STATE', { message: `VM ${spec.name} is running on host ${other} instead of ${node}` });
 };

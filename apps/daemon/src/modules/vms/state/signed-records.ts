@@ -28,7 +28,7 @@ const MAX_TRIES = 30;
 export const requireClusterKey = ({ clusterKey }: Pick<VmsDeps, 'clusterKey'>): ClusterKey => {
   const key = clusterKey();
   if (key === null)
-    throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
+    throw new AppError('CLUSTER_KEY_MISSING', { message: 'this host does not have the cluster key yet' });
   return key;
 };
 
@@ -72,7 +72,7 @@ export const withSignedRecord = async <I extends z.ZodType>(
   const signed = await signCurrentRecord(deps, { id: fields.id, spec: fields.spec, node }, signal);
   if (signed !== undefined) return { ...fields, signed } as z.input<I>;
   throw new AppError('JOB_LEASE_LOST', {
-    message: `VM ${fields.spec.name} is no longer assigned to node ${node}`,
+    message: `VM ${fields.spec.name} is no longer assigned to host ${node}`,
     data: { isFinal: true },
   });
 };

@@ -35,7 +35,7 @@ export const withSshForward = async (
   if (nics.some(({ forwards }) => forwards.some(isSshForward))) return nics;
   const noFreePort = () =>
     new AppError('NODE_UNSCHEDULABLE', {
-      message: `cannot forward the SSH port, because node ${node} has no free port that the project may publish`,
+      message: `cannot forward the SSH port, because host ${node} has no free port that the project may publish`,
       hint: 'Use "quorate ssh", which needs no port. Otherwise, extend node.forward_ports or the ports of the project.',
     });
   const allowedPorts = (await nodeRecords.read(signal)).get(node)?.value.facts.forwardPorts;

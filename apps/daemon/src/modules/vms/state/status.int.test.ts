@@ -320,7 +320,7 @@ describe('a restored VM that its recorded node does not have', { timeout: 60_000
     const { replica, remove, runOnOther } = await restore();
     runOnOther();
     const { jobId } = await remove();
-    const failed = { phase: 'failed', error: { message: expect.stringContaining('is running on node n2') } };
+    const failed = { phase: 'failed', error: { message: expect.stringContaining('is running on host n2') } };
     await expect.poll(() => replica.jobs.show(jobId, signal), POLL).toMatchObject(failed);
   });
 

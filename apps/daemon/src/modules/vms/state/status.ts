@@ -58,7 +58,7 @@ export const toReportedState = ({ state, stall }: Pick<VmReport, 'state' | 'stal
 /** Returns the `Ready` condition for a report. `report` is null if the VM's node has not reported the VM. */
 export const toReadyCondition = (report: Pick<VmReport, 'state' | 'stall'> | null): Omit<Condition, 'since'> => {
   if (report === null)
-    return { type: 'Ready', status: 'unknown', reason: 'NotReported', message: 'The node has not reported this VM.' };
+    return { type: 'Ready', status: 'unknown', reason: 'NotReported', message: 'The host has not reported this VM.' };
   const state = toReportedState(report);
   const [reason, message] = READY_REASONS[state];
   return { type: 'Ready', status: state === 'running' ? 'true' : 'false', reason, message };
@@ -77,7 +77,7 @@ export const MISSING_CONDITION = {
   type: 'Ready',
   status: 'false',
   reason: 'Missing',
-  message: 'No node has this VM.',
+  message: 'No host has this VM.',
 } as const;
 
 /** Returns true if reconciliation found the VM on no node, and no node has reported the VM since. */
@@ -178,7 +178,7 @@ const tryRefresh = async (deps: StatusDeps, { node, ids, finishedJobId }: Refres
     .call({ node, call: vmCalls.list }, ids === undefined ? {} : { ids: [...ids] }, callOptions)
     .catch((cause: unknown) => {
       signal.throwIfAborted();
-      throw new AppError('NODE_UNREACHABLE', { message: `node ${node} did not report the status of its VMs`, cause });
+      throw new AppError('NODE_UNREACHABLE', { message: `host ${node} did not report the status of its VMs`, cause });
     });
   const reports = new Map(vms.map((status) => [status.id, toReport(node, status)]));
 

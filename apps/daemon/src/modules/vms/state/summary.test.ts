@@ -28,7 +28,7 @@ it('ignores the report of an earlier restore', () => {
 });
 
 it('says that the node is not responding, unless the copy has failed', () => {
-  expect(getTasks(COPYING, { isAlive: false })).toMatchObject([{ detail: 'Node n1 is not responding.' }]);
+  expect(getTasks(COPYING, { isAlive: false })).toMatchObject([{ detail: 'Host n1 is not responding.' }]);
   expect(getTasks({ ...COPYING, state: 'failed', detail: 'corrupt' }, { isAlive: false })).toMatchObject([
     { isFailed: true, detail: 'corrupt' },
   ]);

@@ -79,7 +79,7 @@ export const toRestoreTask = (deps: VmsDeps, vm: VmResource): VmSummary['tasks']
   const restore = spec.restore && toRestoreStatus(spec, getReport(deps, vm));
   if (!restore) return [];
   const isFailed = restore.state === 'failed';
-  const detail = isFailed || getSilence(deps, node) === null ? restore.detail : `Node ${node} is not responding.`;
+  const detail = isFailed || getSilence(deps, node) === null ? restore.detail : `Host ${node} is not responding.`;
   const id = `${spec.id}/${spec.restore?.id}`;
   return [{ id, name: vm.name, kind: 'vm.restore-copy', isFailed, percent: restore.percent, detail }];
 };

@@ -104,7 +104,7 @@ export const requireIdle = async (
   if (getOpenChange(record)?.state !== 'pending') return;
   const { name } = record.spec;
   throw new AppError('VM_BUSY', {
-    message: `VM ${name} is busy, because node ${record.node} has not applied its latest start, stop or edit yet`,
+    message: `VM ${name} is busy, because host ${record.node} has not applied its latest start, stop or edit yet`,
     hint: `Check the progress with "quorate vm show ${name}", and retry when the change has been applied.`,
   });
 };

@@ -62,7 +62,7 @@ export const requireAbsentIfUnreported = async (deps: VmsDeps, name: string, sig
   if (state === undefined) return;
   await storeStatus(deps, { name }, signal);
   throw new AppError('VM_STATE', {
-    message: `VM ${name} was not deleted, because it was listed as ${listedState} but exists on node ${node} (current state: ${state})`,
+    message: `VM ${name} was not deleted, because it was listed as ${listedState} but exists on host ${node} (current state: ${state})`,
     hint: `Check the VM with "quorate vm show ${name}". To destroy the VM and its disks, delete the VM again.`,
   });
 };

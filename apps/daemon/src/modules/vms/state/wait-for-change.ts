@@ -15,7 +15,7 @@ const CHECK_INTERVAL_MS = 1_000;
 /** The jobs that start, stop or edit a VM. A change removes the record's task, so such a job is the later request. */
 const CHANGE_JOB_KINDS: readonly string[] = ['vm.start', 'vm.stop', 'vm.edit'];
 
-const APPLIED: VmChangeProgress = { state: 'applied', message: 'The node has applied the spec.', error: null };
+const APPLIED: VmChangeProgress = { state: 'applied', message: 'The host has applied the spec.', error: null };
 const SUPERSEDED: VmChangeProgress = {
   state: 'superseded',
   message: 'A later request has replaced this change.',

@@ -40,7 +40,11 @@ export const TaskRow = ({ task, onNavigate, onDismiss }: TaskRowProps) => {
         )}
       </div>
       {!hasFailed && percent !== null && <ProgressBar label={label} percent={percent} />}
-      {detail !== '' && <p className="text-xs text-soft"><TextWithTimes text={capitalizeSentence(detail)} /></p>}
+      {detail !== '' && (
+        <p className="text-xs text-soft">
+          <TextWithTimes text={capitalizeSentence(detail)} />
+        </p>
+      )}
       {steps.length + notes.length > 0 && (
         <details className="text-xs">
           <summary className="w-fit rounded-sm py-1 text-soft select-none">Steps</summary>

@@ -37,7 +37,7 @@ describe('backup.fetch', () => {
   });
 
   it('logs that the file is already on this replica', async () => {
-    expect((await run(false)).lines).toEqual([`note ${NAME} is already on this replica`]);
+    expect((await run(false)).lines).toEqual([`note ${NAME} is already on this host`]);
   });
 
   it('rejects a name that is not a snapshot name', () => {

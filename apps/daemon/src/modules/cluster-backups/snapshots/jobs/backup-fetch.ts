@@ -36,7 +36,7 @@ export const backupFetchKind = ({ fetch }: FetchKindDeps): DeclaredJobKind =>
       log(
         fetched.isNew
           ? `downloaded ${name} (${formatBytes(fetched.bytes)}) with a matching checksum; the backup will be verified next`
-          : `${name} is already on this replica`,
+          : `${name} is already on this host`,
         'note',
       );
       return { ...fetched };

@@ -110,7 +110,7 @@ export const createCertbot = ({ workDir, searchPath, proxySettings }: CertbotDep
 const notInstalledError = (debianPackage: string): AppError =>
   new AppError('ACME_CLIENT_MISSING', {
     message: `${debianPackage} is not installed`,
-    hint: `Run "apt install ${debianPackage}" on every replica. No restart is required.`,
+    hint: `Run "apt install ${debianPackage}" on every control plane host. No restart is required.`,
   });
 
 const writeFiles = async (dir: string, files: Readonly<Record<string, string>>): Promise<void> => {

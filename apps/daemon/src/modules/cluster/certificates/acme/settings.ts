@@ -20,14 +20,14 @@ export type AcmeSecrets = z.infer<typeof SecretsSchema>;
 export const requireCipher = ({ clusterKey }: Pick<ServiceContext, 'clusterKey'>): SecretCipher => {
   const key = clusterKey();
   if (key !== null) return key.cipher;
-  throw new AppError('CLUSTER_KEY_MISSING', { message: 'this replica does not have the cluster key yet' });
+  throw new AppError('CLUSTER_KEY_MISSING', { message: 'this host does not have the cluster key yet' });
 };
 
 /** @throws AppError `INVALID_INPUT` if this replica's public listener uses plain HTTP. */
 export const requireTls = ({ config }: Pick<ServiceContext, 'config'>): void => {
   if (config.listeners.public.tls !== 'off') return;
   throw new AppError('INVALID_INPUT', {
-    message: 'this replica cannot serve a certificate, because listeners.public.tls is off',
+    message: 'this host cannot serve a certificate, because listeners.public.tls is off',
     hint: 'Set listeners.public.tls to auto, or configure the certificate in the reverse proxy.',
   });
 };
