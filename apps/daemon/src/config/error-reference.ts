@@ -77,7 +77,7 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
   { page: 'guides/projects.md#deletion-protection', codes: ['VM_PROTECTED'] },
   { page: 'guides/projects.md#backup-retention', codes: ['BACKUP_RETAINED'] },
   {
-    page: 'guides/vm-backup-repositories.md#backups-on-nodes-that-are-not-trusted',
+    page: 'guides/vm-backup-repositories.md#backups-on-hosts-that-are-not-trusted',
     codes: ['BACKUP_LOCATION_UNTRUSTED'],
   },
   { page: 'guides/import-vms.md#rejected-sources', codes: ['OVA_INVALID', 'IMPORT_SOURCE_INVALID'] },

@@ -29,7 +29,7 @@ contains the response schemas.
   from other origins fail with \`CROSS_SITE\`.
 - **Idempotency.** A write request with an \`Idempotency-Key\` header (1 to 128 printable characters) is applied only once, even if you retry
   it on another replica. A retry returns the original response. Endpoints that require no authentication, such as sign-in, ignore the key.
-- **Resources.** VMs, nodes and the other [resources](../guides/labels.md#the-structure-of-a-resource) consist of \`apiVersion\`, \`kind\`,
+- **Resources.** VMs, nodes and the other [resources](../guides/api-and-automation.md#the-structure-of-a-resource) consist of \`apiVersion\`, \`kind\`,
   \`metadata\`, \`spec\` and \`status\`. A request can contain the fields that only Quorate sets, which the tables below omit. If an update
   or a deletion has an outdated \`resourceVersion\`, the request fails with 409 \`CONFLICT\`.
 - **Optimistic locking.** A response with another editable record, such as a user, has an \`ETag\` header. If you send this value in \`If-Match\`

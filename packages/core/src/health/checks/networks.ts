@@ -24,7 +24,7 @@ const PATH_REMEDIES = {
 
 export const networkChecks = {
   VM_FIREWALL_NOT_ENFORCED: definePublishedCheck<{ readonly vm: string; readonly reason: string }>({
-    guide: 'guides/security-groups#nodes-that-cannot-enforce-rules',
+    guide: 'guides/security-groups#hosts-that-cannot-enforce-rules',
     example: [{ vm: 'db1', reason: "Host host-4 cannot enforce the VM's rules." }],
     describe: (vms) => ({
       severity: 'warning',

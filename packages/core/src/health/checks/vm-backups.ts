@@ -105,7 +105,7 @@ export const vmBackupChecks = {
     readonly pool: string;
     readonly nodes: readonly string[];
   }>({
-    guide: 'guides/vm-backup-repositories#backups-on-nodes-that-are-not-trusted',
+    guide: 'guides/vm-backup-repositories#backups-on-hosts-that-are-not-trusted',
     example: [{ id: '3fa85f645717', pool: 'nas', nodes: ['rack-4'] }],
     describe: (repositories) => ({
       severity: 'warning',

@@ -154,7 +154,7 @@ export const vmChecks = {
     readonly isAlive: boolean;
     readonly blocksAllVms: boolean;
   }>({
-    guide: 'guides/vm-high-availability#confirm-that-a-node-is-off',
+    guide: 'guides/vm-high-availability#confirm-that-a-host-is-off',
     button: BUTTONS.hosts,
     example: [{ node: 'host-4', isAlive: false, blocksAllVms: false }],
     describe: (nodes) => ({
