@@ -237,6 +237,7 @@ export const vmSetCommand: CommandFactory = (run) =>
       ['quorate vm set web1 --memory 4G --cpus 2', 'quorate vm set web1 --iso none --forward 8081:80'],
     ),
   )
+    .option('--revert', 'undo the changes of vCPUs, memory and settings that are waiting for a reboot')
     .option('--no-ha', 'disable high availability')
     .option('--iso <image>', 'ISO image to insert into the CD-ROM drive, or "none" to eject the current image')
     .option('--second-iso <image>', 'ISO image to insert into the second CD drive, or "none" to eject it')
@@ -248,7 +249,7 @@ export const vmSetCommand: CommandFactory = (run) =>
             PlacementOptions &
             HardwareOptions &
             NetworkOptions &
-            Pick<DiskAndPlacementOptions, 'iso' | 'secondIso'>,
+            Pick<DiskAndPlacementOptions, 'iso' | 'secondIso'> & { readonly revert?: boolean },
           [name = ''],
         ) => {
           const vm = await getResource(session, vmKind, name);
@@ -260,14 +261,18 @@ export const vmSetCommand: CommandFactory = (run) =>
             iso: options.iso === 'none' ? null : options.iso,
             secondIso: options.secondIso === 'none' ? null : options.secondIso,
           };
-          if (Object.values(changes).every((value) => value === undefined))
+          if (!options.revert && Object.values(changes).every((value) => value === undefined))
             throw new AppError('INVALID_INPUT', {
               message: 'no changes were specified',
               hint: 'Run "quorate vm set --help" to list the settings that you can change.',
             });
           // Only the list of NICs is derived from the VM that was read.
           const metadata = changes.nics && { resourceVersion: vm.metadata.resourceVersion };
-          const input = validateInput(UpdateVmInputSchema, { name, metadata, spec: changes }, 'vm set');
+          const input = validateInput(
+            UpdateVmInputSchema,
+            { name, metadata, spec: changes, revert: options.revert },
+            'vm set',
+          );
           const formatSuccess = async () => {
             const { isRestartNeeded } = (await getResource(session, vmKind, name)).status;
             return `Updated VM ${name}.${isRestartNeeded ? ` To apply the changes, run "quorate vm reboot ${name}".` : ''}`;

@@ -158,9 +158,9 @@ export const ListVmsInputSchema = ListResourcesInputSchema.extend({
   node: MemberNameSchema.optional(),
   state: VmStateSchema.optional().describe('Return only VMs whose last reported state is this state.'),
   sort: VmSortSchema.optional().describe(
-    'The value to sort by. A VM whose value changes between requests can be skipped or repeated. Default: the name.',
+    'The value to sort by. A VM whose value changes between requests can be skipped or repeated. Default: the name, with `web-2` before `web-10`.',
   ),
-  descending: z.boolean().optional().describe('Reverse the order of `sort`.'),
+  descending: z.boolean().optional().describe('Reverse the order.'),
   withBackups: z.boolean().optional().describe("Add the time of each VM's latest backup as `lastBackups`."),
   limit: z.number().int().min(1).max(200).default(100),
 });
@@ -171,7 +171,7 @@ const ResourceTotalsSchema = z.object({
   memoryBytes: z.number(),
   diskBytes: z.number(),
 });
-/** One page of VMs, with the cluster's resource usage. In `quota`, 0 means no limit. */
+/** One page of VMs. `used` adds up the matching VMs of all pages. `quota` is the cluster's, and 0 means no limit. */
 export const ListVmsOutputSchema = vmKind.listSchema.extend({
   used: ResourceTotalsSchema,
   quota: ResourceTotalsSchema,
@@ -278,6 +278,12 @@ export const UpdateVmInputSchema = vmKind.updateSchema.extend({
     .optional()
     .describe('Changes to the NIC in `slot`. The NIC keeps its MAC address, and the fields that are omitted.'),
   removeNic: NicSlot.optional().describe('The slot of a NIC to remove.'),
+  revert: z
+    .boolean()
+    .optional()
+    .describe(
+      'Return the vCPUs, the memory and the settings that are waiting for a reboot to their running values. Values in `spec` take precedence.',
+    ),
 });
 export type UpdateVmInput = z.output<typeof UpdateVmInputSchema>;
 

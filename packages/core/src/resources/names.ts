@@ -61,3 +61,8 @@ export const describeForProject = (
   resource: { readonly name: string; readonly project: string },
   project: string,
 ): string => (resource.project === project ? `${noun} ${resource.name}` : `a ${noun} of another project`);
+
+const collator = new Intl.Collator('en', { numeric: true });
+
+/** Orders names naturally, so that `web-2` comes before `web-10`. Only identical names compare as equal. */
+export const compareNames = (a: string, b: string): number => collator.compare(a, b) || Number(a > b) - Number(a < b);

@@ -76,7 +76,7 @@ export const createIndexedCopy = <T extends Entry, Index extends string>(options
 };
 
 /** Returns the index of the first entry whose name is not less than `name`, by binary search. */
-export const findPosition = (sorted: readonly { readonly name: string }[], name: string): number => {
+const findPosition = (sorted: readonly { readonly name: string }[], name: string): number => {
   let low = 0;
   for (let high = sorted.length; low < high; ) {
     const middle = (low + high) >>> 1;

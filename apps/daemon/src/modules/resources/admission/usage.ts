@@ -23,18 +23,20 @@ type Statuses = Pick<VmsStore['cache'], 'status'>;
 export const mayBeRunning = ({ spec, desired }: VmRecord, statuses: Statuses): boolean =>
   desired === 'running' || hasProcess(statuses.status(spec.name).report?.state ?? 'stopped');
 
-/** Returns what a VM counts toward its project's quota. A running VM that was downsized counts with its former size. */
+/** Returns what a VM counts toward its project's quota. A running VM that was downsized counts with its process's size. */
 export const getCountedUsage = (record: VmRecord, statuses: Statuses): ProjectUsage => {
   const usage = getRecordedUsage(record);
   const { runningSize, change, task, spec } = record;
   if (runningSize === undefined || !mayBeRunning(record, statuses)) return usage;
-  // The node's report says whether a restart is needed only after the node has received the spec.
+  // `runningSize` is only an upper limit. The node's report has the size of the process once the node has the spec.
   const hasNodeSpec = task === null ? change?.state === 'applied' : task.isDone;
-  if (hasNodeSpec && statuses.status(spec.name).report?.isRestartNeeded === false) return usage;
+  const report = hasNodeSpec ? statuses.status(spec.name).report : null;
+  if (report?.isRestartNeeded === false) return usage;
+  const reported = report?.running ?? runningSize;
   return {
     ...usage,
-    cpus: Math.max(usage.cpus, runningSize.cpus),
-    memoryBytes: Math.max(usage.memoryBytes, runningSize.memoryBytes),
+    cpus: Math.max(usage.cpus, Math.min(runningSize.cpus, reported.cpus)),
+    memoryBytes: Math.max(usage.memoryBytes, Math.min(runningSize.memoryBytes, reported.memoryBytes)),
   };
 };
 

@@ -5,6 +5,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { toBytes } from '@quorate/core/resources/size';
 import { formatBytes } from '@quorate/core/text/format';
 import { listMissingFirmwareKinds } from '@quorate/core/vms/firmware';
+import { listPendingChanges } from '@quorate/core/vms/pending-changes';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { getAllDisks, withChangedDisk } from '@quorate/core/vms/vm-disks';
@@ -15,7 +16,7 @@ import type { VmRecord } from '../../resources/definitions/vm';
 import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
 import { admitVm } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
-import { type IsoNames, toAuditedVm } from '../state/describe';
+import { describeVm, type IsoNames, toAuditedVm } from '../state/describe';
 import { createOperationFactory, defineOnNode } from '../state/operation';
 import {
   type CommittingTask,
@@ -43,7 +44,10 @@ export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineOperation = createOperationFactory(deps);
   const defineChange = createChangeFactory(deps, hooks);
   return {
-    update: defineChange('vm.edit', async (record, input: UpdateVmInput, signal) => {
+    update: defineChange('vm.edit', async (record, { revert, ...request }: UpdateVmInput, signal) => {
+      const running = revert ? await readRunningValues(deps, record, signal) : {};
+      const explicit = Object.entries(request.spec).filter(([, value]) => value !== undefined);
+      const input = { ...request, spec: { ...running, ...Object.fromEntries(explicit) } };
       const plan = await planEdit(deps, { record, input }, signal);
       if (!plan.needsJob) return plan;
       // An edit releases addresses and quota that another VM can take, so a job writes nothing before it commits.
@@ -60,6 +64,26 @@ export const createEditOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
       return { payload: { disk, sizeBytes }, plannedSpec: withChangedDisk(spec, disk, { sizeBytes }) };
     }),
   };
+};
+
+/**
+ * Returns the spec fields that undo a VM's pending changes.
+ *
+ * @throws AppError `VM_STATE` if there are none, or `NODE_UNREACHABLE`.
+ */
+const readRunningValues = async ({ links }: VmsDeps, record: VmRecord, signal: AbortSignal) => {
+  const { name, id } = record.spec;
+  // The stored status may be from before the last edit or reboot.
+  const { vms } = await links.call({ node: record.node, call: vmCalls.list }, {}, { signal });
+  const changes = listPendingChanges(describeVm(record), vms.find((vm) => vm.id === id)?.running);
+  if (changes.length === 0)
+    throw new AppError('VM_STATE', {
+      message: `VM ${name} has no pending change of its vCPUs, memory or settings`,
+      hint: 'To undo a pending change of a disk, a NIC or a device, change it back.',
+    });
+  return UpdateVmInputSchema.shape.spec.parse(
+    Object.fromEntries(changes.map(({ field, running }) => [field, running])),
+  );
 };
 
 /**

@@ -17,7 +17,6 @@ import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import { getSlot, hasProcess, type VmState, type VmStatus } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
-import { findPosition } from '../../../platform/resources/indexed-copy';
 import { ALL_PROJECTS, type ProjectFilter } from '../../../platform/rpc/project-scope';
 import { getQuota, getUsedAmounts, trackUsedAmounts } from '../../resources/admission/vm-quota';
 import { imageResource } from '../../resources/definitions/pool';
@@ -27,7 +26,7 @@ import { getVmBackupIndex, readLatestBackups } from '../../resources/definitions
 import { getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
 import { describeVm, toDiskStatus } from './describe';
-import { getSortedPage } from './sort-vms';
+import { createNameSorter, getPageByName, getSortedPage } from './sort-vms';
 import { describeSpread } from './spread';
 import { describeSshAccess } from './ssh-forward';
 import { CREATING_CONDITION, isMissing, MISSING_CONDITION, toReadyCondition, toReportedState } from './status';
@@ -251,6 +250,7 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
 const getSearchTerms = (deps: StatusSources, vm: VmResource) => [
   vm.value.spec.name,
   vm.value.node,
+  ...Object.entries(vm.metadata.labels).map(([key, value]) => `${key}=${value}`),
   ...vm.value.spec.disks.flatMap(({ image, volume }) => [image, volume.pool.name]),
   ...vm.value.spec.nics.flatMap(({ network, mac, address }) => [
     network.name,
@@ -264,15 +264,10 @@ const getSearchTerms = (deps: StatusSources, vm: VmResource) => [
 export const filterByProject = (vms: readonly VmResource[], projects: ProjectFilter): readonly VmResource[] =>
   projects.isAll ? vms : vms.filter(({ value }) => projects.includes(value.spec.project));
 
-/** Returns the cached VMs that match a request's filters, sorted by name. Without filters, no VM is examined. */
-const findMatching = (deps: VmsDeps, { node, selector, state, search }: ListVmsInput): readonly VmResource[] => {
-  const { cache } = deps.store;
-  let vms = cache.all();
-  if (node !== undefined)
-    vms = cache
-      .find('node', node)
-      .filter(({ value }) => value.node === node)
-      .sort((a, b) => (a.name < b.name ? -1 : 1));
+/** Returns the VMs that match a request's filters. Without filters, no VM is examined, and `all` is returned. */
+const findMatching = (deps: VmsDeps, all: readonly VmResource[], input: ListVmsInput): readonly VmResource[] => {
+  const { node, selector, state, search } = input;
+  let vms = node === undefined ? all : all.filter(({ value }) => value.node === node);
   if (selector !== undefined) {
     const matches = compileSelector(selector);
     vms = vms.filter(({ metadata }) => matches(metadata.labels));
@@ -303,7 +298,7 @@ const readPage = async (
   { matching, input }: { readonly matching: readonly VmResource[]; readonly input: ListVmsInput },
   signal: AbortSignal,
 ) => {
-  const { sort, descending, withBackups, limit, cursor = '' } = input;
+  const { sort, withBackups } = input;
   const getBackups =
     withBackups || sort === 'lastBackup'
       ? await readLatestBackups(getVmBackupIndex(deps.resources), deps.clock.now(), signal)
@@ -314,12 +309,7 @@ const readPage = async (
     const entries = times.map(([name, atMs]) => [name, atMs === null ? null : new Date(atMs).toISOString()] as const);
     return { ...result, ...(withBackups && { lastBackups: Object.fromEntries(entries) }) };
   };
-  if (sort === undefined && !descending) {
-    const position = findPosition(matching, cursor);
-    const start = matching[position]?.name === cursor ? position + 1 : position;
-    const page = matching.slice(start, start + limit);
-    return addBackups({ page, nextCursor: matching.length > start + limit ? (page.at(-1)?.name ?? null) : null });
-  }
+  if (sort === undefined) return addBackups(getPageByName(matching, input));
   if (sort === 'cpuUsage')
     await deps.usage.update(new Set(matching.map(({ value }) => value.node)), { waitMs: USAGE_WAIT_MS });
   const describe = (vm: VmResource) => {
@@ -345,6 +335,7 @@ const readPage = async (
 
 export const createVmQueries = (deps: VmsDeps) => {
   const getUsed = trackUsedAmounts(deps.store);
+  const sortByName = createNameSorter<VmResource>();
   const locateVm = async (name: string, signal: AbortSignal) => {
     const { node, spec } = (await findVm(deps, name, signal)).value;
     return { node, id: spec.id };
@@ -352,10 +343,9 @@ export const createVmQueries = (deps: VmsDeps) => {
   return {
     list: async (input: ListVmsInput, signal: AbortSignal, projects = ALL_PROJECTS): Promise<ListVmsOutput> => {
       await readCaches(deps, signal);
-      const matching = filterByProject(findMatching(deps, input), projects);
-      const used = projects.isRestricted
-        ? getUsedAmounts(filterByProject(deps.store.cache.all(), projects).map(({ value }) => value))
-        : getUsed();
+      const all = sortByName(deps.store.cache.all());
+      const matching = filterByProject(findMatching(deps, all, input), projects);
+      const used = matching === all ? getUsed() : getUsedAmounts(matching.map(({ value }) => value));
       const { page, ...paging } = await readPage(deps, { matching, input }, signal);
       return {
         items: await describeVms(deps, page, signal),

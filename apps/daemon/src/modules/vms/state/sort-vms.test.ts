@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { getSortedPage, type SortableVm } from './sort-vms';
+import { createNameSorter, getPageByName, getSortedPage, type SortableVm } from './sort-vms';
 
 const BASE = {
   state: 'running',
@@ -33,5 +33,24 @@ describe('getSortedPage', () => {
 
   it('rejects the cursor of an unsorted list', () => {
     expect(() => list({ sort: 'node', cursor: 'vm1' })).toThrow('cursor');
+  });
+});
+
+describe('getPageByName', () => {
+  const vms = createNameSorter()(['vm01', 'vm1', 'vm10', 'vm2'].map((name) => ({ name })));
+  const listPage = (input: { cursor?: string; descending?: boolean; limit: number }) => {
+    const { page, nextCursor } = getPageByName(vms, input);
+    return [page.map(({ name }) => name).join(' '), nextCursor];
+  };
+
+  it('keeps the natural order across pages, also for names with equal numbers', () => {
+    expect(listPage({ limit: 1 })).toEqual(['vm01', 'vm01']);
+    expect(listPage({ limit: 2, cursor: 'vm01' })).toEqual(['vm1 vm2', 'vm2']);
+    expect(listPage({ limit: 2, cursor: 'vm2' })).toEqual(['vm10', null]);
+  });
+
+  it('continues backward, and after a VM that no longer exists', () => {
+    expect(listPage({ limit: 1, cursor: 'vm10', descending: true })).toEqual(['vm2', 'vm2']);
+    expect(listPage({ limit: 1, cursor: 'vm3' })).toEqual(['vm10', null]);
   });
 });

@@ -1,6 +1,8 @@
-/** Sorts and paginates the VM list by a value other than the name. */
+/** Sorts and paginates the VM list. */
+import { partitionPoint } from '@quorate/core/api/search';
 import type { ListVmsInput, VmSort } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
+import { compareNames } from '@quorate/core/resources/names';
 import type { VmState } from '@quorate/core/vms/vm';
 
 /** What a VM can be sorted by. Times are Unix milliseconds, and null means that the VM has no such value. */
@@ -31,7 +33,30 @@ const SORT_VALUES: Readonly<Record<VmSort, (vm: SortableVm) => string | number>>
   uptime: ({ runningSinceMs }) => -(runningSinceMs ?? Number.MAX_SAFE_INTEGER),
 };
 
-const collator = new Intl.Collator('en', { numeric: true });
+type Named = { readonly name: string };
+type Page<T> = { readonly page: readonly T[]; readonly nextCursor: string | null };
+
+/** Returns a function that sorts VMs by name. It sorts again only if it is called with another array. */
+export const createNameSorter = <T extends Named>() => {
+  const results = new WeakMap<readonly T[], readonly T[]>();
+  return (vms: readonly T[]): readonly T[] => {
+    const sorted = results.get(vms) ?? vms.toSorted((a, b) => compareNames(a.name, b.name));
+    results.set(vms, sorted);
+    return sorted;
+  };
+};
+
+/** Returns one page of VMs that are sorted by name. The cursor is the name after which the page starts. */
+export const getPageByName = <T extends Named>(
+  vms: readonly T[],
+  { descending, cursor, limit }: Pick<ListVmsInput, 'descending' | 'cursor' | 'limit'>,
+): Page<T> => {
+  const ordered = descending ? vms.toReversed() : vms;
+  const direction = descending ? -1 : 1;
+  const start = cursor ? partitionPoint(ordered, ({ name }) => direction * compareNames(name, cursor) > 0) : 0;
+  const page = ordered.slice(start, start + limit);
+  return { page, nextCursor: ordered.length > start + limit ? (page.at(-1)?.name ?? null) : null };
+};
 
 /**
  * Returns one page of the sorted VMs. VMs with equal values keep their order. The cursor is an offset.
@@ -42,15 +67,14 @@ export const getSortedPage = <T>(
   vms: readonly T[],
   { sort = 'name', descending, cursor = '0', limit }: Pick<ListVmsInput, 'sort' | 'descending' | 'cursor' | 'limit'>,
   describe: (vm: T) => SortableVm,
-): { readonly page: readonly T[]; readonly nextCursor: string | null } => {
+): Page<T> => {
   if (!/^\d{1,9}$/.test(cursor))
     throw new AppError('INVALID_INPUT', { message: 'cursor: must be the nextCursor value of a list with this order' });
   const direction = descending ? -1 : 1;
   const sorted = vms
     .map((vm) => ({ vm, value: SORT_VALUES[sort](describe(vm)) }))
     .sort(
-      ({ value: a }, { value: b }) =>
-        direction * (typeof a === 'string' ? collator.compare(a, String(b)) : a - Number(b)),
+      ({ value: a }, { value: b }) => direction * (typeof a === 'string' ? compareNames(a, String(b)) : a - Number(b)),
     );
   const end = Number(cursor) + limit;
   return {

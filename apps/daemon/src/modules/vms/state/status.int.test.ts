@@ -183,6 +183,7 @@ describe('reading VMs', { timeout: 60_000 }, () => {
     expect(await list(replica, { state: 'paused' })).toMatchObject({
       items: [{ metadata: { name: 'web' } }],
       total: 1,
+      used: { vms: 1, cpus: 1 },
     });
     expect([await list(replica, { selector: 'app' }), await list(replica, { node: 'n2' })]).toMatchObject([
       { total: 0 },
