@@ -6,7 +6,7 @@ import { ApiTokensPanel } from '../features/access/api-tokens-panel';
 import { DownloadsPanel } from '../features/downloads/downloads-panel';
 import { ProjectTasksPanel } from '../features/jobs/project-tasks-panel';
 import { ProjectSummaries } from '../features/projects/project-summaries';
-import { VmsPanel } from '../features/vms/vms-panel';
+import { AddVmButtons, VmsPanel } from '../features/vms/vms-panel';
 import { useProject } from '../lib/project-context';
 import { AppFrame } from './app-frame';
 
@@ -14,7 +14,7 @@ import { AppFrame } from './app-frame';
 export const MemberOverviewRoute = () => {
   const project = useProject();
   return (
-    <AppFrame title="Overview">
+    <AppFrame title="Overview" actions={() => <AddVmButtons />}>
       {() => (
         <>
           <ProjectSummaries />

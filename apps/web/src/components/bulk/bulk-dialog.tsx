@@ -21,6 +21,8 @@ type BulkDialogProps<Item> = {
   readonly disabledReason: string | null;
   /** Replaces the title and the list of items in the confirmation. */
   readonly preview?: { readonly title: string; readonly content: ReactNode };
+  /** Fields in the confirmation. */
+  readonly children?: ReactNode;
   /** Called when the action starts. `items` must not change afterward. */
   readonly onStart?: () => void;
   readonly onSettled: () => void;
@@ -47,6 +49,7 @@ export const BulkDialog = <Item,>(props: BulkDialogProps<Item>) => {
         onClose={onClose}
       >
         <p>{action.consequence}</p>
+        {props.children}
         {preview?.content ?? (
           <ItemList label="Selected items" rows={items.map((item) => ({ key: getKey(item), name: getName(item) }))} />
         )}

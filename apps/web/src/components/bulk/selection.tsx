@@ -76,3 +76,20 @@ export const SelectionCheckbox = <Item,>({
     className="size-4 shrink-0 accent-accent"
   />
 );
+
+/** The checkbox that selects all listed items. */
+export const SelectAllCheckbox = <Item,>({ selection }: { readonly selection: Selection<Item> }) => {
+  const { items, selected } = selection;
+  return (
+    <input
+      type="checkbox"
+      aria-label={`Select all ${items.length} listed`}
+      ref={(checkbox) => {
+        if (checkbox) checkbox.indeterminate = selected.length > 0 && selected.length < items.length;
+      }}
+      checked={selected.length === items.length}
+      onChange={(event) => selection.set(items, event.target.checked)}
+      className="size-4 shrink-0 accent-accent"
+    />
+  );
+};

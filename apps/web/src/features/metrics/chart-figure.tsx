@@ -9,6 +9,7 @@ import { type Chart, summarizeChart, type TableRow, tabulate } from './chart-ser
 import { LineChart } from './line-chart';
 import { getLineStyle } from './line-styles';
 import type { Mark } from './marks';
+import { Help } from '../../components/help';
 
 const TABLE_ROWS = 30;
 
@@ -18,63 +19,56 @@ type ChartFigureProps = {
   readonly range: readonly [number, number];
   /** Called with the time range that the user has dragged across. */
   readonly onZoom: (range: readonly [number, number]) => void;
+  /** Shows the data as a table instead of a plot. */
+  readonly isTable: boolean;
   readonly marks?: readonly Mark[] | undefined;
 };
 
-/** Shows a line chart with a legend of the values under the crosshair, a text summary, and the same data as a table. */
-export const ChartFigure = ({ chart, range, onZoom, marks }: ChartFigureProps) => {
+/** Shows a chart's title, its current values or those under the crosshair, and its plot. A tooltip has the summary. */
+export const ChartFigure = ({ chart, range, onZoom, isTable, marks }: ChartFigureProps) => {
   const zone = usePreference(timeZonePreference);
   const [index, setIndex] = useState<number | null>(null);
   const headingId = useId();
   const formatTime = (seconds: number): string =>
     `${formatDate(seconds * 1000, zone)} ${formatClock(seconds * 1000, zone).slice(0, 5)}`;
   const hoveredTime = index === null ? undefined : chart.times[index];
+  const hoveredIndex = hoveredTime === undefined ? null : index;
+  const hoveredPeaks = chart.lines.flatMap(({ peaks }) => peaks?.[hoveredIndex ?? -1] ?? []);
+  const hasLegend = chart.lines.length > 1;
   return (
-    <figure aria-labelledby={headingId} className="flex min-w-0 flex-col gap-2 bg-surface p-4">
-      <div className="flex flex-wrap items-baseline justify-between gap-x-4">
+    <figure aria-labelledby={headingId} className="flex min-w-0 flex-col gap-1 bg-surface px-4 pt-3 pb-1">
+      <div className="flex flex-wrap items-center gap-x-1">
         <h3 id={headingId} className="font-semibold">
           {chart.title}
         </h3>
-        <span aria-hidden className="text-xs text-faint tabular-nums">
-          {hoveredTime === undefined
-            ? `${chart.isPast ? 'last' : 'latest'} ${chart.pointLabel}`
-            : `${formatTime(hoveredTime)}${zone === 'utc' ? ' UTC' : ''}`}
-        </span>
+        <Help topic={chart.title} text={`${chart.meaning} ${summarizeChart(chart, formatTime)}`} />
       </div>
-      <ul className="flex flex-wrap gap-x-4 gap-y-1">
+      <ul className="flex flex-wrap gap-x-3 text-xs">
         {chart.lines.map((line, lineIndex) => {
-          const shownIndex =
-            hoveredTime === undefined || index === null ? line.values.findLastIndex((value) => value !== null) : index;
-          const value = line.values[shownIndex] ?? null;
-          const peak = line.peaks?.[shownIndex];
+          const value = line.values[hoveredIndex ?? line.values.findLastIndex((value) => value !== null)] ?? null;
           return (
-            <li key={line.key} className="grid grid-cols-[auto_auto_auto] content-start items-center gap-x-1.5 text-xs">
-              <LineSample place={lineIndex} />
-              <span className="text-soft">{line.label}</span>
-              <span className="font-semibold tabular-nums">{value === null ? 'no data' : chart.format(value)}</span>
-              {/* The line keeps its height in a gap, so that the chart does not move under the pointer. */}
-              {line.peaks && (
-                <span className="col-span-2 col-start-2 h-4 text-faint tabular-nums">
-                  {peak != null && `max ${chart.format(peak)}`}
-                </span>
-              )}
+            <li key={line.key} className="flex items-center gap-1.5">
+              {hasLegend && <LineSample place={lineIndex} />}
+              {hasLegend && <span className="text-soft">{line.label}</span>}
+              <span className="font-semibold tabular-nums">{value === null ? '–' : chart.format(value)}</span>
             </li>
           );
         })}
       </ul>
-      <LineChart chart={chart} range={range} zone={zone} marks={marks} onPoint={setIndex} onZoom={onZoom} />
-      <figcaption className="text-xs text-soft">
-        {/* Each sentence describes one line of the chart and gets its own row. */}
-        {summarizeChart(chart, formatTime)
-          .split(/(?<=\. )/)
-          .map((sentence) => (
-            <span key={sentence} className="block">
-              {sentence}
+      {isTable ? (
+        <ChartTable chart={chart} formatTime={formatTime} zoneName={zone === 'utc' ? 'UTC' : 'local'} />
+      ) : (
+        <div className="relative mt-auto">
+          <LineChart chart={chart} range={range} zone={zone} marks={marks} onPoint={setIndex} onZoom={onZoom} />
+          {hoveredTime !== undefined && (
+            <span aria-hidden className="pointer-events-none absolute -top-1 right-0 bg-surface text-xs text-faint tabular-nums">
+              {formatTime(hoveredTime)}
+              {zone === 'utc' && ' UTC'}, {chart.pointLabel}
+              {hoveredPeaks.length > 0 && `, peak ${chart.format(Math.max(...hoveredPeaks))}`}
             </span>
-          ))}
-        <span className="block text-faint">{chart.meaning}</span>
-      </figcaption>
-      <ChartTable chart={chart} formatTime={formatTime} zoneName={zone === 'utc' ? 'UTC' : 'local'} />
+          )}
+        </div>
+      )}
     </figure>
   );
 };
@@ -102,35 +96,20 @@ type ChartTableProps = {
   readonly zoneName: string;
 };
 
-/** Renders the table only while it is expanded, because the data changes with every poll. */
-const ChartTable = ({ chart, formatTime, zoneName }: ChartTableProps) => {
-  const [isOpen, setIsOpen] = useState(false);
-  return (
-    <details onToggle={(event) => setIsOpen(event.currentTarget.open)}>
-      <summary className="w-fit rounded-sm text-xs text-soft underline-offset-4 select-none hover:underline">
-        {chart.title} as a table
-      </summary>
-      {isOpen && (
-        <div className="mt-2 max-h-64 overflow-y-auto rounded-lg border border-line">
-          <DataTable
-            label={chart.title}
-            rows={tabulate(chart, TABLE_ROWS)}
-            getRowId={({ fromSeconds }) => String(fromSeconds)}
-            columns={[
-              { header: `Time (${zoneName})`, cell: ({ fromSeconds }) => formatTime(fromSeconds) },
-              ...chart.lines.map(({ key, label }, lineIndex) => ({
-                ...{ id: key, header: label, align: 'right' as const },
-                cell: ({ values: { [lineIndex]: value } }: TableRow) =>
-                  value == null ? <span className="text-faint">No data</span> : chart.format(value),
-              })),
-            ]}
-          />
-          <p className="px-4 py-2 text-xs text-faint">
-            Rows are sorted newest first. A row that covers several intervals shows the{' '}
-            {chart.isLowWorse ? 'lowest' : 'highest'} value.
-          </p>
-        </div>
-      )}
-    </details>
-  );
-};
+const ChartTable = ({ chart, formatTime, zoneName }: ChartTableProps) => (
+  <div className="mb-3 max-h-64 overflow-y-auto rounded-lg border border-line">
+    <DataTable
+      label={chart.title}
+      rows={tabulate(chart, TABLE_ROWS)}
+      getRowId={({ fromSeconds }) => String(fromSeconds)}
+      columns={[
+        { header: `Time (${zoneName})`, cell: ({ fromSeconds }) => formatTime(fromSeconds) },
+        ...chart.lines.map(({ key, label }, lineIndex) => ({
+          ...{ id: key, header: `${label} (${chart.isLowWorse ? 'lowest' : 'highest'})`, align: 'right' as const },
+          cell: ({ values: { [lineIndex]: value } }: TableRow) =>
+            value == null ? <span className="text-faint">No data</span> : chart.format(value),
+        })),
+      ]}
+    />
+  </div>
+);

@@ -1,7 +1,7 @@
 'use client';
 
-import { ChartNoAxesCombined } from 'lucide-react';
-import type { ReactNode } from 'react';
+import { ChartNoAxesCombined, Table } from 'lucide-react';
+import { type ReactNode, useState } from 'react';
 import { ListState } from '../../components/list-state';
 import { capitalize, formatSpan } from '../../lib/format';
 import { Empty } from '../../ui/empty';
@@ -15,6 +15,8 @@ import { PRESETS, type Preset, toInterval, toWholeMinutes } from './period';
 import { PeriodForm } from './period-form';
 import type { Marks } from './use-marks';
 import type { PeriodState } from './use-period';
+import { Help } from '../../components/help';
+import { IconButton } from '../../ui/icon-button';
 
 type HistoryPanelProps = PeriodState & {
   readonly title: string;
@@ -28,7 +30,9 @@ type HistoryPanelProps = PeriodState & {
   readonly marks?: Marks;
   /** Explains why the period can be without data. */
   readonly emptyText: string;
-  /** Notices and links, which are shown above the charts. */
+  /** Links next to the title. */
+  readonly note?: ReactNode;
+  /** Notices, which are shown above the charts. */
   readonly children?: ReactNode;
 };
 
@@ -39,8 +43,9 @@ const SEGMENTS = [...(Object.keys(PRESETS) as Preset[]), 'custom' as const].map(
 
 /** Shows the charts of a stored history with the controls for their period. */
 export const HistoryPanel = (props: HistoryPanelProps) => {
-  const { title, query, charts, marks, emptyText, period, setPeriod, children } = props;
+  const { title, query, charts, marks, emptyText, period, setPeriod, note, children } = props;
   const { data } = query;
+  const [isTable, setIsTable] = useState(false);
   if (data?.offReason)
     return (
       <Panel title={title}>
@@ -60,11 +65,25 @@ export const HistoryPanel = (props: HistoryPanelProps) => {
     <Panel
       title={title}
       note={
-        data &&
-        `${formatSpan(data.stepSeconds * 1000)} resolution. ${hasPeaks ? 'Lines are averages, and shading is the maximum. ' : ''}Drag to zoom in.`
+        data && (
+          <span className="flex flex-wrap items-center gap-x-2">
+            <Help
+              topic="the graphs"
+              text={`${formatSpan(data.stepSeconds * 1000)} resolution. ${hasPeaks ? 'Lines are averages, and shading is the maximum. ' : ''}Drag to zoom in.`}
+            />
+            {note}
+          </span>
+        )
       }
       actions={
-        <Segmented label="Time range" segments={SEGMENTS} value={isPreset ? period : 'custom'} onChange={select} />
+        <>
+          <Segmented label="Time range" segments={SEGMENTS} value={isPreset ? period : 'custom'} onChange={select} />
+          <IconButton
+            icon={isTable ? ChartNoAxesCombined : Table}
+            label={isTable ? 'Show as graphs' : 'Show as tables'}
+            onClick={() => setIsTable(!isTable)}
+          />
+        </>
       }
       flush
     >
@@ -87,6 +106,7 @@ export const HistoryPanel = (props: HistoryPanelProps) => {
                 key={chart.id}
                 chart={{ ...chart, isPast: !isPreset }}
                 range={range}
+isTable={isTable}
                 marks={marks?.marks}
                 onZoom={([from, to]) => setPeriod(toWholeMinutes({ fromMs: from * 1000, toMs: to * 1000 }))}
               />
@@ -99,4 +119,4 @@ export const HistoryPanel = (props: HistoryPanelProps) => {
   );
 };
 
-const getColumns = (charts: readonly Chart[]): string => (charts.length > 1 ? '@2xl:grid-cols-2 @5xl:grid-cols-3' : '');
+const getColumns = (charts: readonly Chart[]): string => (charts.length > 1 ? '@xl:grid-cols-2 @4xl:grid-cols-3' : '');

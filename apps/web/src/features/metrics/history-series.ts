@@ -70,7 +70,7 @@ export const POOL_CHARTS: readonly ChartDefinition<PoolMetricId>[] = [
     lines: { usedBytes: 'Used', totalBytes: 'Capacity' },
     limit: 'totalBytes',
     meaning:
-      'All data on the storage. Unless the pool is shared or a node is selected, both lines add up the nodes that were connected at the time, so they drop while a node is down.',
+      'All data on the storage. Unless the pool is shared or a host is selected, the lines add up all connected hosts, so they drop while a host is down.',
   },
 ];
 

@@ -18,6 +18,7 @@ import { buildHistoryCharts, HOST_CHARTS } from './history-series';
 import { type Period, toPeriodInput, withPeriod } from './period';
 import { useMarks } from './use-marks';
 import { PERIOD_QUERY, usePeriod } from './use-period';
+import { Help } from '../../components/help';
 
 type BusyVm = BusiestVmsOutput['vms'][number];
 
@@ -54,7 +55,7 @@ export const HostCharts = ({ name }: { readonly name: string }) => {
         {...{ query, charts, marks, period, setPeriod }}
       />
       {!busiest.data?.offReason && (
-        <Panel title="Busiest VMs" note="averages in the time range of the charts, ranked by total use" flush>
+        <Panel title="Busiest VMs" note={<Help topic="the busiest VMs" text="Averages in the time range of the graphs, ranked by total use." />} flush>
           <ListState
             query={busiest}
             subject="The busiest VMs"
@@ -81,8 +82,9 @@ export const HostCharts = ({ name }: { readonly name: string }) => {
 const buildColumns = (period: Period): Column<BusyVm>[] => [
   {
     header: 'VM',
+    truncate: 'normal',
     cell: ({ name, isDeleted, seconds }) => (
-      <>
+      <span title={`Ran here for ${formatSpan(seconds * 1000)}`}>
         {isDeleted ? (
           `${name} (deleted)`
         ) : (
@@ -90,8 +92,7 @@ const buildColumns = (period: Period): Column<BusyVm>[] => [
             {name}
           </PageLink>
         )}
-        <span className="block text-xs whitespace-nowrap text-soft">ran here for {formatSpan(seconds * 1000)}</span>
-      </>
+</span>
     ),
   },
   ...RANKINGS.map(
@@ -102,10 +103,7 @@ const buildColumns = (period: Period): Column<BusyVm>[] => [
         values === undefined ? (
           <span className="text-faint">no data</span>
         ) : (
-          <span className="whitespace-nowrap tabular-nums">
-            {UNITS[unit].format(values.average)}
-            <span className="block text-xs text-soft">max {UNITS[unit].format(values.maximum)}</span>
-          </span>
+<span title={`Maximum: ${UNITS[unit].format(values.maximum)}`}>{UNITS[unit].format(values.average)}</span>
         ),
     }),
   ),

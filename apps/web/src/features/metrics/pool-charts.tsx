@@ -18,7 +18,7 @@ export const PoolCharts = ({ name, node }: { readonly name: string; readonly nod
   return (
     <HistoryPanel
       title={node === undefined ? 'Metrics' : `Metrics on ${node}`}
-      emptyText="The used space is recorded while a node can access the pool."
+      emptyText="The used space is recorded while a host can access the pool."
       {...{ query, charts, marks, period, setPeriod }}
     />
   );

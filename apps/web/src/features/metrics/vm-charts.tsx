@@ -23,22 +23,17 @@ export const VmCharts = ({ vm }: { readonly vm: Vm }) => {
   const marks = useMarks({ kind: 'vm', id, name }, period);
   const isMember = useIsMember();
   const hosts = query.data?.hosts ?? [];
+  const hostLinks = hosts.map((host) => (
+    <PageLink key={host} href={withPeriod(hostPagePath(host), period)} className={LINK_CLASSES}>
+      Load of {host}
+    </PageLink>
+  ));
   return (
     <HistoryPanel
       title="Metrics"
-      emptyText="Metrics are recorded while the VM is running. The first values appear within two minutes."
+      note={!isMember && hostLinks}
+      emptyText="The first values appear two minutes after the VM starts."
       {...{ query, charts, marks, period, setPeriod }}
-    >
-      {!isMember && hosts.length > 0 && (
-        <p className="flex flex-wrap gap-x-2 border-b border-line px-4 py-2 text-xs text-soft">
-          Host load and busiest VMs in this time range:
-          {hosts.map((host) => (
-            <PageLink key={host} href={withPeriod(hostPagePath(host), period)} className={LINK_CLASSES}>
-              {host}
-            </PageLink>
-          ))}
-        </p>
-      )}
-    </HistoryPanel>
+    />
   );
 };

@@ -24,9 +24,9 @@ const formatCpuUsage = ({ status: { usage } }: Vm): string =>
   usage === null || usage.cpuPercent === null ? '' : `${Math.round(usage.cpuPercent)}%`;
 
 const COLUMNS: readonly Column<Vm>[] = [
-  { header: 'Name', cell: (vm) => <VmLink name={getFullName(vm)} />, sortValue: getFullName },
+  { header: 'Name', truncate: 'wide', cell: (vm) => <VmLink name={getFullName(vm)} />, sortValue: getFullName },
   { header: 'State', cell: (vm) => <VmStateMark vm={vm} />, sortValue: ({ status }) => status.state },
-  { header: 'HA', cell: ({ spec }) => (spec.ha ? 'Enabled' : 'Off'), sortValue: ({ spec }) => Boolean(spec.ha) },
+  { header: 'HA', cell: ({ spec }) => (spec.ha ? 'on' : 'off'), sortValue: ({ spec }) => Boolean(spec.ha) },
   { ...NUMBER, header: 'vCPUs', cell: ({ spec }) => spec.cpus, sortValue: ({ spec }) => spec.cpus },
   { ...NUMBER, header: 'CPU usage', cell: formatCpuUsage, sortValue: ({ status }) => status.usage?.cpuPercent },
   {
@@ -49,7 +49,7 @@ export const HostVmsPanel = ({ node }: { readonly node: string }) => {
   return (
     <Panel
       title="VMs"
-      note={`VMs${scope} on this host`}
+      note={project && `Project ${project}`}
       actions={
         <PageLink href={`/vms?node=${encodeURIComponent(node)}`} className={`text-xs ${LINK_CLASSES}`}>
           Manage in the VM list

@@ -7,7 +7,7 @@ import { LabelSelectorSchema } from '@quorate/core/resources/label-selector';
 import { type VmState, VmStateSchema } from '@quorate/core/vms/vm';
 import { SlidersHorizontal } from 'lucide-react';
 import { useId, useState } from 'react';
-import { ListSearch, searchInput, useSearch } from '../../components/list-search';
+import { searchInput, useSearch } from '../../components/list-search';
 import { useIsMember } from '../../lib/project-context';
 import { updateListQuery, useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
@@ -15,6 +15,7 @@ import { FilterField } from '../../ui/filter-field';
 import { SelectField } from '../../ui/select-field';
 import { formatSort, parseSort, type Sort } from '../../ui/table-sort';
 import { VM_STATE_DISPLAY } from './describe-vm';
+import { compareNames } from '@quorate/core/resources/names';
 
 /** The filter parameters of `vms.list`. A filter that is not set is omitted. */
 export type VmFilter = {
@@ -25,21 +26,21 @@ export type VmFilter = {
 };
 
 const STATE_OPTIONS = [
-  { value: '', label: 'All' },
+  { value: '', label: 'All states' },
   ...VmStateSchema.options.map((state) => ({ value: state, label: VM_STATE_DISPLAY[state].label })),
 ];
 
-/** Reads the filter from the URL. An unknown state is ignored. The selector can be invalid. */
+/** Reads the filter from the URL. An unknown state is ignored. The selector can be invalid, and replaces the search. */
 export const useVmFilter = (): VmFilter => {
   const [query] = useQueryParams();
   const node = query.get('node');
   const state = VmStateSchema.safeParse(query.get('state')).data;
   const selector = query.get('selector')?.trim();
+  const search = useSearch();
   return {
-    ...searchInput(useSearch()),
+    ...(selector ? { selector } : searchInput(search)),
     ...(node ? { node } : {}),
     ...(state ? { state } : {}),
-    ...(selector ? { selector } : {}),
   };
 };
 
@@ -56,12 +57,12 @@ export const useVmSort = () => {
 
 /** The orders that a phone offers, where the list has no column headings. */
 const SORT_OPTIONS: readonly { readonly value: '' | VmSort | `-${VmSort}`; readonly label: string }[] = [
-  { value: '', label: 'Name' },
-  { value: 'state', label: 'State' },
-  { value: 'node', label: 'Host' },
-  { value: '-cpuUsage', label: 'Highest CPU usage' },
-  { value: '-memory', label: 'Most memory' },
-  { value: 'lastBackup', label: 'Oldest backup' },
+  { value: '', label: 'Sort by name' },
+  { value: 'state', label: 'Sort by state' },
+  { value: 'node', label: 'Sort by host' },
+  { value: '-cpuUsage', label: 'Highest CPU usage first' },
+  { value: '-memory', label: 'Most memory first' },
+  { value: 'lastBackup', label: 'Oldest backup first' },
 ];
 
 /** Returns whether the API would reject the filter's label selector. */
@@ -70,37 +71,43 @@ export const hasInvalidSelector = ({ selector = '' }: VmFilter): boolean =>
 
 type VmFiltersProps = { readonly filter: VmFilter; readonly nodeNames: readonly string[] };
 
-/** The toolbar with the search field and the filters for labels, state and node, which a phone collapses. */
+/** Only a label selector has these characters. A plain word is searched for, also in the labels. */
+const SELECTOR_SYNTAX = /[=!(,]/;
+
+/** The search field, which also accepts a label selector, and the filters for state and host, which a phone collapses. */
 export const VmFilters = ({ filter, nodeNames }: VmFiltersProps) => {
   const [query] = useQueryParams();
   const [isOpen, setIsOpen] = useState(false);
-  const activeCount = [filter.selector, filter.state, filter.node].filter(Boolean).length;
+  const activeCount = [filter.state, filter.node].filter(Boolean).length;
   const isMember = useIsMember();
   const errorId = useId();
   const isInvalid = hasInvalidSelector(filter);
   const nodeOptions = [...new Set(['', filter.node ?? '', ...nodeNames])]
-    .sort()
-    .map((name) => ({ value: name, label: name || 'All' }));
+    .sort(compareNames)
+    .map((name) => ({ value: name, label: name || 'All hosts' }));
   return (
-    <ListSearch itemsName="VMs" placeholder="Name, node or IP address">
-      <span className="sm:hidden">
+    <search aria-label="Search VMs" className="flex min-w-0 grow flex-wrap items-center gap-2 [&_label]:sr-only">
+      <div className="min-w-0 grow basis-56 sm:max-w-80">
+        <FilterField
+          type="search"
+          label="Search"
+          placeholder="Name, IP address or label=value"
+          autoCapitalize="none"
+          aria-invalid={isInvalid || undefined}
+          aria-describedby={isInvalid ? errorId : undefined}
+          value={filter.selector ?? filter.search ?? ''}
+          onValue={(text) =>
+            updateListQuery({ search: null, selector: null, [SELECTOR_SYNTAX.test(text) ? 'selector' : 'search']: text })
+          }
+        />
+      </div>
+      <span className="flex sm:hidden">
         <Button icon={SlidersHorizontal} aria-expanded={isOpen} onClick={() => setIsOpen(!isOpen)}>
           <span className="sr-only">Filters</span>
           {activeCount > 0 && activeCount}
         </Button>
       </span>
       <div className={isOpen ? 'contents' : 'hidden sm:contents'}>
-        <div className="min-w-0 grow basis-56 sm:max-w-96">
-          <FilterField
-            label="Label selector"
-            placeholder="app=web,tier!=db"
-            autoCapitalize="none"
-            aria-invalid={isInvalid || undefined}
-            aria-describedby={isInvalid ? errorId : undefined}
-            value={filter.selector ?? ''}
-            onValue={(selector) => updateListQuery({ selector })}
-          />
-        </div>
         <SelectField
           label="State"
           options={STATE_OPTIONS}
@@ -109,7 +116,7 @@ export const VmFilters = ({ filter, nodeNames }: VmFiltersProps) => {
         />
         {!isMember && (
           <SelectField
-            label="Node"
+            label="Host"
             options={nodeOptions}
             value={filter.node ?? ''}
             onValue={(node) => updateListQuery({ node })}
@@ -118,7 +125,7 @@ export const VmFilters = ({ filter, nodeNames }: VmFiltersProps) => {
         {isOpen && (
           <div className="sm:hidden">
             <SelectField
-              label="Sort by"
+              label="Order"
               options={SORT_OPTIONS}
               value={SORT_OPTIONS.find(({ value }) => value === query.get('sort'))?.value ?? ''}
               onValue={(sort) => updateListQuery({ sort })}
@@ -128,10 +135,9 @@ export const VmFilters = ({ filter, nodeNames }: VmFiltersProps) => {
       </div>
       {isInvalid && (
         <p id={errorId} role="status" className="basis-full text-xs text-critical">
-          The label selector is not valid. Use comma-separated terms such as app=web, tier!=db, zone in (a,b), canary or
-          !canary.
+          The label selector is not valid. Use terms such as app=web, tier!=db, zone in (a,b) or !canary.
         </p>
       )}
-    </ListSearch>
+    </search>
   );
 };

@@ -1,62 +1,67 @@
 import type { Vm } from '@quorate/core/api/vms';
 import { describeFailedJob, describeRunningJob } from '@quorate/core/tasks/job-titles';
 import { findUnmetSpec } from '@quorate/core/vms/unmet-spec';
-import { CirclePause, LoaderCircle } from 'lucide-react';
+import { CircleAlert, CirclePause, Clock, Info, LoaderCircle, type LucideIcon } from 'lucide-react';
 import { useNow } from '../../components/clock';
 import { capitalizeSentence, formatPast } from '../../lib/format';
 import { StatusLabel } from '../../ui/status-label';
+import type { Tone } from '../../ui/tone';
+import { Tooltip } from '../../ui/tooltip';
 import { VM_STATE_DISPLAY } from './describe-vm';
 
-/**
- * Shows a VM's state as reported by its node. In a list, a note below the state shows the running job, an unmet spec,
- * the last failure or pending changes. With `pill`, the note is omitted, because the VM's own page shows these in
- * detail. If the node is not responding, the state is marked as the last known state.
- */
-export const VmStateMark = ({ vm, pill = false }: { readonly vm: Vm; readonly pill?: boolean }) => {
-  const { state, isStale, reportedAt } = vm.status;
-  const { label, tone } = VM_STATE_DISPLAY[state];
+type Status = Vm['status'];
+type NoteProps = { readonly text: string; readonly icon: LucideIcon; readonly isError?: boolean };
+
+/** Returns how to show a VM's state. The state that a silent host has last reported may no longer be true. */
+export const describeState = ({ state, isStale }: Status): { label: string; tone: Tone; icon?: LucideIcon } => {
+  if (isStale) return { label: 'unreachable', tone: 'warning' };
   const icon = state === 'creating' ? LoaderCircle : state === 'paused' ? CirclePause : undefined;
-  const isLastKnown = isStale && state !== 'unknown';
-  const note = getNote(vm.status);
-  return (
-    <>
-      {isLastKnown ? (
-        <StatusLabel tone="warning" pill={pill}>
-          {label} (last known)
-        </StatusLabel>
-      ) : (
-        <StatusLabel tone={tone} pill={pill} {...(icon ? { icon } : {})}>
-          {label}
-        </StatusLabel>
-      )}
-      {!pill && isStale && <SilenceNote since={reportedAt} />}
-      {!pill && note && (
-        <span
-          title={note.text}
-          className={`line-clamp-3 max-w-56 text-xs wrap-anywhere ${note.isError ? 'text-critical' : 'text-soft'}`}
-        >
-          {note.text}
-        </span>
-      )}
-    </>
-  );
+  return { ...VM_STATE_DISPLAY[state], ...(icon && { icon }) };
 };
 
-const getNote = (status: Vm['status']): { readonly text: string; readonly isError: boolean } | null => {
-  if (status.task) return { text: `${describeRunningJob(status.task.kind)}…`, isError: false };
-  const unmet = findUnmetSpec(status);
-  if (unmet?.isFailed) return { text: `${capitalizeSentence(unmet.summary)}: ${unmet.message}`, isError: true };
-  if (unmet) return { text: `${capitalizeSentence(unmet.summary)}…`, isError: false };
-  if (status.failure) return { text: describeFailedJob(status.failure.kind), isError: true };
-  return status.isRestartNeeded ? { text: 'Pending changes', isError: false } : null;
-};
-
-/** This is a separate component, so that the clock's ticks render only the VMs of unresponsive nodes. */
-const SilenceNote = ({ since }: { readonly since: string | null }) => {
-  const nowMs = useNow();
+/**
+ * Shows a VM's state on one line. In a list, an icon with a tooltip adds the running job, an unmet spec, the last
+ * failure or pending changes. With `pill`, the icon is omitted, because the VM's own page shows these in detail.
+ */
+export const VmStateMark = ({ vm: { status }, pill = false }: { readonly vm: Vm; readonly pill?: boolean }) => {
+  const { label, ...style } = describeState(status);
+  const note = pill ? null : getNote(status);
   return (
-    <span className="block text-xs text-soft">
-      {since === null ? 'Node is not responding' : `Node stopped responding ${formatPast(Date.parse(since), nowMs)}`}
+    <span className="flex items-center gap-0.5">
+      <StatusLabel {...style} pill={pill}>
+        {label}
+      </StatusLabel>
+      {!pill && status.isStale ? <SilenceNote status={status} /> : note && <Note {...note} />}
     </span>
   );
+};
+
+const getNote = (status: Status): NoteProps | null => {
+  const failed = { icon: CircleAlert, isError: true };
+  if (status.task) return { text: `${describeRunningJob(status.task.kind)}…`, icon: LoaderCircle };
+  const unmet = findUnmetSpec(status);
+  if (unmet?.isFailed) return { text: `${capitalizeSentence(unmet.summary)}: ${unmet.message}`, ...failed };
+  if (unmet) return { text: `${capitalizeSentence(unmet.summary)}…`, icon: LoaderCircle };
+  if (status.failure) return { text: describeFailedJob(status.failure.kind), ...failed };
+  return status.isRestartNeeded ? { text: 'Changes are pending until the next reboot', icon: Clock } : null;
+};
+
+const Note = ({ text, icon: Icon, isError = false }: NoteProps) => (
+  <Tooltip text={text} opensOnClick>
+    <button
+      type="button"
+      aria-label={text}
+      className={`-my-0.5 grid size-6 shrink-0 place-items-center rounded-full ${isError ? 'text-critical' : 'text-info'}`}
+    >
+      <Icon aria-hidden className={`size-4 ${Icon === LoaderCircle ? 'motion-safe:animate-spin' : ''}`} />
+    </button>
+  </Tooltip>
+);
+
+/** This is a separate component, so that the clock's ticks render only the VMs of silent hosts. */
+const SilenceNote = ({ status: { node, state, reportedAt } }: { readonly status: Status }) => {
+  const nowMs = useNow();
+  const silence =
+    reportedAt === null ? 'is not responding' : `stopped responding ${formatPast(Date.parse(reportedAt), nowMs)}`;
+  return <Note icon={Info} text={`${node} ${silence}. Last known state: ${VM_STATE_DISPLAY[state].label}.`} />;
 };

@@ -4,7 +4,7 @@ import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/vms/guest-addresses';
 import { SquareTerminal } from 'lucide-react';
 import { memo } from 'react';
-import { type Selection, SelectionCheckbox } from '../../components/bulk/selection';
+import { SelectAllCheckbox, type Selection, SelectionCheckbox } from '../../components/bulk/selection';
 import { VmLink, vmPagePath } from '../../components/compute-components';
 import { HostLink } from '../../components/host-link';
 import { OsLogo } from '../../components/os-logo';
@@ -14,16 +14,18 @@ import { navigate } from '../../lib/navigate';
 import { NARROW_SCREEN, useMediaQuery } from '../../lib/use-media-query';
 import { ActionMenu, type MenuAction } from '../../ui/action-menu';
 import { type Column, DataTable } from '../../ui/data-table';
-import { StatusLabel } from '../../ui/status-label';
+import { ProgressBar } from '../../ui/progress-bar';
 import type { VmActions } from './vm-actions';
 import { useVmSort } from './vm-filters';
 import { VmLabels } from './vm-labels';
 import { VmStateMark } from './vm-state-mark';
-import { CpuValue, MemoryValue, Uptime } from './vm-values';
+import { Uptime } from './vm-values';
+import { toBytes } from '@quorate/core/resources/size';
 
 const MAX_LABELS_PER_ROW = 2;
 /** On a narrower screen, the labels would push the menus out of view. */
-const WIDE_SCREEN = '(width >= 90rem)';
+const WIDE_SCREEN = '(width >= 85rem)';
+const QUIET_LINKS = '[&_a:not(:hover)]:no-underline';
 /** The replica sorts the list, so the table needs no values. */
 const SORTABLE = { sortValue: () => null };
 const LARGEST_FIRST = { ...SORTABLE, isDescendingFirst: true };
@@ -45,7 +47,8 @@ export const VmTable = ({ selection, actions, lastBackups }: VmTableProps) => {
   );
   if (useMediaQuery(NARROW_SCREEN))
     return (
-      <ul aria-label="VMs" className="divide-y divide-line">
+<><label className="flex items-center gap-3 border-b border-line px-4 py-1.5 text-xs text-soft"><SelectAllCheckbox selection={selection} />Select all</label>
+      <ul aria-label="VMs" className={`divide-y divide-line ${QUIET_LINKS}`}>
         {selection.items.map((vm) => (
           <li key={vm.metadata.id} className="flex items-center gap-3 px-4 py-2">
             {renderCheckbox(vm)}
@@ -53,7 +56,7 @@ export const VmTable = ({ selection, actions, lastBackups }: VmTableProps) => {
             {renderMenu(vm)}
           </li>
         ))}
-      </ul>
+      </ul></>
     );
   return (
     <DataTable
@@ -64,22 +67,24 @@ export const VmTable = ({ selection, actions, lastBackups }: VmTableProps) => {
       columnChoiceId="vms"
       serverSort={serverSort}
       checkbox={renderCheckbox}
+      checkboxForAll={<SelectAllCheckbox selection={selection} />}
       actions={renderMenu}
-      rowProps={(vm) => ({ className: selection.has(vm) ? 'bg-raised' : '' })}
+      rowProps={(vm) => ({ className: `whitespace-nowrap ${QUIET_LINKS} ${selection.has(vm) ? 'bg-raised' : ''}` })}
     />
   );
 };
 
-const createConsoleAction = ({ metadata, spec }: Vm): MenuAction => ({
+const createConsoleAction = ({ metadata }: Vm): MenuAction => ({
   label: 'Open console',
   icon: SquareTerminal,
-  onSelect: () => navigate(vmPagePath(metadata.fullName, spec.iso ? 'screen' : 'console')),
+  onSelect: () => navigate(vmPagePath(metadata.fullName, 'console')),
 });
 
 /** The query cache keeps the objects of unchanged VMs, so an update renders these cells only for the changed VMs. */
 const StateCell = memo(VmStateMark);
 const NameCell = memo(({ vm: { metadata, spec } }: { readonly vm: Vm }) => (
-  <span className="flex items-center gap-2 sm:whitespace-nowrap">
+  // With `minmax`, a long name is cut off only if the table has no space for it.
+  <span title={metadata.fullName} className="grid max-w-80 grid-cols-[1rem_minmax(6rem,auto)] items-center justify-start gap-2 [&>a]:truncate">
     <OsLogo image={spec.disks[0]?.image ?? spec.iso} className="size-4 shrink-0" />
     <VmLink name={metadata.fullName} />
   </span>
@@ -88,49 +93,55 @@ const NameCell = memo(({ vm: { metadata, spec } }: { readonly vm: Vm }) => (
 const listAddresses = ({ status }: Vm): string[] =>
   status.nics.map((nic) => listNicAddresses(nic)[0] ?? 'External DHCP');
 
-const renderLastBackup = (at: string | null | undefined) => {
-  if (at === undefined) return <span className="text-faint">unknown</span>;
-  return at === null ? <StatusLabel tone="neutral">none</StatusLabel> : <RelativeTime at={at} />;
+const renderLastBackup = (at: string | null | undefined) =>
+  at ? <RelativeTime at={at} /> : <span className="text-faint">{at === null ? 'none' : 'unknown'}</span>;
+
+/** Shows a VM's current size after a bar with its usage. `percent` is null if the usage is not known. */
+const renderUsage = (label: string, percent: number | null, size: string) => (
+  <span className="flex items-center gap-2 tabular-nums" title={percent === null ? undefined : `${Math.round(percent)}% used`}>
+    <span className="w-8 shrink-0">
+      {percent !== null && (
+        <ProgressBar label={label} percent={Math.min(100, percent)} tone={percent > 90 ? 'warning' : 'accent'} />
+      )}
+    </span>
+    {size}
+  </span>
+);
+
+const renderCpu = ({ spec, status }: Vm) =>
+  renderUsage('CPU usage', status.usage?.cpuPercent ?? null, String(status.running?.cpus ?? spec.cpus));
+
+const renderMemory = ({ spec, status }: Vm) => {
+  const sizeBytes = status.running?.memoryBytes ?? toBytes(spec.memory);
+  const usedBytes = status.usage?.guestMemoryBytes ?? null;
+  return renderUsage('Memory usage', usedBytes === null ? null : (100 * usedBytes) / sizeBytes, formatBytes(sizeBytes));
+};
+
+const renderAddresses = (vm: Vm) => {
+  const [first, ...others] = listAddresses(vm);
+  return (
+    <span title={listAddresses(vm).join('\n')} className="tabular-nums">
+      {first} {others.length > 0 && <span className="text-xs text-soft">+{others.length}</span>}
+    </span>
+  );
 };
 
 /** The ID of a sortable column is a value of the API's `sort` parameter. */
 const listColumns = (lastBackups: LastBackups, isWide: boolean): readonly Column<Vm>[] => [
   { id: 'name', header: 'Name', ...SORTABLE, cell: (vm) => <NameCell vm={vm} /> },
   { id: 'state', header: 'State', ...SORTABLE, cell: (vm) => <StateCell vm={vm} /> },
-  {
-    id: 'node',
-    header: 'Host',
-    ...SORTABLE,
-    cell: ({ status }) => (
-      <span className="whitespace-nowrap">
-        <HostLink name={status.node} />
-      </span>
-    ),
-  },
-  { id: 'cpuUsage', header: 'CPU', ...LARGEST_FIRST, align: 'right', cell: (vm) => <CpuValue vm={vm} unit="vCPU" /> },
-  { id: 'memory', header: 'Memory', ...LARGEST_FIRST, align: 'right', cell: (vm) => <MemoryValue vm={vm} /> },
+  { id: 'node', header: 'Host', ...SORTABLE, truncate: 'narrow', cell: ({ status }) => <HostLink name={status.node} /> },
+  { id: 'cpuUsage', header: 'vCPUs', ...LARGEST_FIRST, cell: renderCpu },
+  { id: 'memory', header: 'Memory', ...LARGEST_FIRST, cell: renderMemory },
   {
     id: 'disk',
     header: 'Disks',
     ...LARGEST_FIRST,
-    align: 'right',
+    truncate: 'normal',
     isHiddenByDefault: true,
-    cell: ({ status }) =>
-      status.disks.map(({ volume, sizeBytes, pool }) => (
-        <span key={volume} className="block">
-          {formatBytes(sizeBytes)} <span className="text-soft">on {pool}</span>
-        </span>
-      )),
+    cell: ({ status }) => status.disks.map(({ sizeBytes, pool }) => `${formatBytes(sizeBytes)} on ${pool}`).join(', '),
   },
-  {
-    header: 'IP address',
-    cell: ({ status }) =>
-      status.nics.map((nic) => (
-        <span key={nic.mac} className="block whitespace-nowrap tabular-nums">
-          {listNicAddresses(nic)[0] ?? 'External DHCP'}
-        </span>
-      )),
-  },
+  { header: 'IP address', truncate: 'normal', cell: renderAddresses },
   {
     id: 'ha',
     header: 'HA',
@@ -143,8 +154,8 @@ const listColumns = (lastBackups: LastBackups, isWide: boolean): readonly Column
     ...SORTABLE,
     cell: ({ metadata }) => renderLastBackup(lastBackups?.[metadata.fullName]),
   },
-  { id: 'uptime', header: 'Uptime', ...LARGEST_FIRST, align: 'right', cell: (vm) => <Uptime vm={vm} /> },
-  { header: 'Image', isHiddenByDefault: true, cell: ({ status }) => status.disks[0]?.image },
+  { id: 'uptime', header: 'Uptime', ...LARGEST_FIRST, align: 'right', isHiddenByDefault: true, cell: (vm) => <Uptime vm={vm} /> },
+  { header: 'Image', truncate: 'narrow', isHiddenByDefault: true, cell: ({ status }) => status.disks[0]?.image },
   {
     header: 'Labels',
     isHiddenByDefault: !isWide,
@@ -155,13 +166,11 @@ const listColumns = (lastBackups: LastBackups, isWide: boolean): readonly Column
 
 const TwoLineRow = ({ vm, hasNoBackup }: { readonly vm: Vm; readonly hasNoBackup: boolean }) => (
   <div className="min-w-0 grow">
-    <div className="flex items-start justify-between gap-3 wrap-anywhere">
+    <div className="flex items-center justify-between gap-3">
       <NameCell vm={vm} />
-      <span className="max-w-1/2 shrink-0 text-right">
-        <StateCell vm={vm} />
-      </span>
+<StateCell vm={vm} />
     </div>
-    <p className="text-xs text-soft">
+    <p className="truncate text-xs text-soft">
       {[vm.status.node, listAddresses(vm)[0], vm.spec.ha && 'HA', hasNoBackup && 'no backup']
         .filter(Boolean)
         .join(' · ')}

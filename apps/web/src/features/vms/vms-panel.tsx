@@ -1,30 +1,26 @@
 'use client';
 
 import type { ListVmsOutput } from '@quorate/core/api/vms';
-import { useQuery } from '@tanstack/react-query';
 import { ChevronLeft, ChevronRight, FileDiff, Import, Monitor, Plus, SearchX } from 'lucide-react';
-import { type ReactNode, useState } from 'react';
-import { BulkBar } from '../../components/bulk/bulk-bar';
+import { useState } from 'react';
 import { useSelection } from '../../components/bulk/selection';
 import { createLazyDialog } from '../../components/lazy-dialog';
 import { ListState } from '../../components/list-state';
 import { NoUsableNodeNotice } from '../../components/no-usable-node-notice';
 import { usePageContext } from '../../components/page-context';
 import { CreateInProject } from '../../components/project-components';
-import { useApi, useTRPC } from '../../lib/api-context';
-import { useRefreshCompute } from '../../lib/compute-queries';
-import { formatBytes, formatCount, formatPlural } from '../../lib/format';
+import { useNodes } from '../../lib/compute-queries';
+import { formatBytes, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
-import { useIsMember, useRoles } from '../../lib/project-context';
-import { LIVE } from '../../lib/query-options';
+import { useIsMember } from '../../lib/project-context';
 import { getFullName } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { useVmList, VMS_PER_PAGE, type VmList } from './use-vm-list';
 import { useVmActions } from './vm-actions';
-import { listVmBulkActions } from './vm-bulk-actions';
-import { canRunVms } from './vm-fields';
+import { VmBulkActions } from './vm-bulk-actions';
+import { canRunVms, NO_HOST_REASON } from './vm-fields';
 import { hasInvalidSelector, useVmFilter, VmFilters } from './vm-filters';
 import { VmTable } from './vm-table';
 
@@ -32,9 +28,6 @@ const lazyImportDialog = createLazyDialog(async () => (await import('./import-wi
 
 /** The list of the current project's VMs, with filters, pages and bulk actions. */
 export const VmsPanel = () => {
-  const roles = useRoles();
-  const api = useApi();
-  const disabledReason = usePageContext().disabledReasonFor('developer');
   const filter = useVmFilter();
   const isFiltered = Object.keys(filter).length > 0;
   const isInvalid = hasInvalidSelector(filter);
@@ -42,68 +35,30 @@ export const VmsPanel = () => {
   const { query } = list;
   const page = isInvalid ? undefined : query.data;
   const vms = page?.items ?? [];
-  const nodes = useSlowlyPolledNodes();
+  const nodes = useNodes().data?.items;
   const selection = useSelection(vms, ({ metadata }) => metadata.id);
   const actions = useVmActions(vms);
-  const refresh = useRefreshCompute();
-  const createDisabledReason =
-    disabledReason ?? (nodes?.some(canRunVms) === false ? 'No node is ready to run VMs.' : null);
-  const renderCreateButton = (label: string, size: 'small' | 'normal') => (
-    <Button
-      size={size}
-      variant="primary"
-      icon={Plus}
-      disabledReason={createDisabledReason}
-      onClick={() => navigate('/vms?new=1')}
-    >
-      {label}
-    </Button>
+  // The placeholder can be the empty result of a filter that was just cleared.
+  const hasNoVms = !isFiltered && !query.isPlaceholderData && page?.total === 0;
+  const empty = hasNoVms ? (
+<Empty icon={Monitor} title="No VMs yet"><CreateButton>Create your first VM</CreateButton></Empty>
+  ) : (
+    <Empty icon={SearchX} title={list.pageNumber > 1 ? 'No VMs on this page' : 'No VMs match the filters'} />
   );
-  const hasVms = (query.data?.used.vms ?? 0) > 0;
-  const empty =
-    hasVms || isFiltered ? (
-      <Empty icon={SearchX} title={list.pageNumber > 1 ? 'No VMs on this page' : 'No VMs match the filters'} />
-    ) : (
-      <NoVms>{renderCreateButton('Create your first VM', 'normal')}</NoVms>
-    );
   return (
     <>
       {nodes && <NoUsableNodeNotice nodes={nodes} />}
-      <Panel
-        title="VMs"
-        note={
-          page &&
-          hasVms && (
-            <>
-              {formatCount(page.total)} {isFiltered ? 'found' : 'total'}
-              <span className="max-sm:hidden">. {formatUsage(page)}</span>
-            </>
-          )
-        }
-        actions={
-          <>
-            <Button size="small" icon={FileDiff} disabledReason={disabledReason} onClick={() => navigate('/apply')}>
-              Apply manifest
-            </Button>
-            <ImportVmButton disabledReason={createDisabledReason} />
-            {renderCreateButton('Create VM', 'small')}
-          </>
-        }
-        flush
-      >
-        {(hasVms || isFiltered || query.isError) && (
-          <VmFilters filter={filter} nodeNames={nodes?.map(getFullName) ?? []} />
-        )}
-        <BulkBar
-          selection={selection}
-          noun="VM"
-          getName={getFullName}
-          actions={listVmBulkActions(api, selection.has, roles)}
-          isFiltered={isFiltered && !query.isPlaceholderData}
-          disabledReason={disabledReason}
-          onSettled={refresh}
-        />
-        <div className="flex flex-col gap-3 p-4 empty:hidden">{actions.notices}</div>
+      {actions.notices}
+      <Panel title="VMs" flush>
+        <div
+          className={hasNoVms ? 'contents' : 'flex flex-wrap items-center gap-2 border-b border-line px-4 py-1.5'}
+        >
+          {!hasNoVms && <VmFilters filter={filter} nodeNames={nodes?.map(getFullName) ?? []} />}
+          {page && !hasNoVms && selection.selected.length === 0 && (
+            <p className="text-xs text-faint max-sm:hidden">{formatTotals(page, isFiltered)}</p>
+          )}
+          <VmBulkActions selection={selection} />
+        </div>
         {!isInvalid && (
           <ListState query={query} subject="The VMs" isEmpty={vms.length === 0} empty={empty}>
             <VmTable selection={selection} actions={actions} lastBackups={page?.lastBackups} />
@@ -116,30 +71,37 @@ export const VmsPanel = () => {
   );
 };
 
-/** Returns the nodes, or undefined for a member, who may not read them. */
-const useSlowlyPolledNodes = () =>
-  useQuery(
-    useTRPC().nodes.list.queryOptions(
-      {},
-      {
-        enabled: !useIsMember(),
-        ...LIVE,
-      },
-    ),
-  ).data?.items;
+const useCreateDisabledReason = (): string | null => {
+  const hasNoHost = useNodes().data?.items.some(canRunVms) === false;
+  return usePageContext().disabledReasonFor('developer') ?? (hasNoHost ? NO_HOST_REASON : null);
+};
 
-const ImportVmButton = ({ disabledReason }: { readonly disabledReason: string | null }) => {
-  const [isOpen, setIsOpen] = useState(false);
-  const roleReason = usePageContext().disabledReasonFor('operator');
-  if (useIsMember()) return null;
+const CreateButton = ({ children }: { readonly children: string }) => (
+  <Button variant="primary" icon={Plus} disabledReason={useCreateDisabledReason()} onClick={() => navigate('/vms?new=1')}>
+    {children}
+  </Button>
+);
+
+/** The buttons that add VMs, for the title row of a page. */
+export const AddVmButtons = () => {
+  const { disabledReasonFor } = usePageContext();
+  const createReason = useCreateDisabledReason();
+  const isMember = useIsMember();
+  const [isImporting, setIsImporting] = useState(false);
   return (
     <>
-      <Button size="small" icon={Import} disabledReason={roleReason ?? disabledReason} onClick={() => setIsOpen(true)}>
-        Import VM
+      <Button icon={FileDiff} disabledReason={disabledReasonFor('developer')} onClick={() => navigate('/apply')}>
+        Apply manifest
       </Button>
-      {isOpen && (
-        <CreateInProject onClose={() => setIsOpen(false)}>
-          <lazyImportDialog.Component onClose={() => setIsOpen(false)} />
+      {!isMember && (
+        <Button icon={Import} disabledReason={disabledReasonFor('operator') ?? createReason} onClick={() => setIsImporting(true)}>
+          Import VM
+        </Button>
+      )}
+      <CreateButton>Create VM</CreateButton>
+      {isImporting && (
+        <CreateInProject onClose={() => setIsImporting(false)}>
+          <lazyImportDialog.Component onClose={() => setIsImporting(false)} />
         </CreateInProject>
       )}
     </>
@@ -175,21 +137,14 @@ const Pager = ({ list }: { readonly list: VmList }) => {
   );
 };
 
-/** Formats the resources that are allocated to all VMs, with the quotas that are set. A quota of 0 means unlimited. */
-const formatUsage = ({ used, quota }: ListVmsOutput): string => {
-  const formatQuota = (limit: number, format: (value: number) => string): string =>
-    limit === 0 ? '' : ` (quota ${format(limit)})`;
-  const quotaNote =
-    quota.vms > 0 && used.vms >= 0.9 * quota.vms ? `The quota is ${formatPlural(quota.vms, 'VM')}. ` : '';
-  const cpuUsage = `${quotaNote}Allocated: ${formatPlural(used.cpus, 'vCPU')}${formatQuota(quota.cpus, String)}`;
-  return `${cpuUsage}, ${formatBytes(used.memoryBytes)} memory${formatQuota(quota.memoryBytes, formatBytes)}, ${formatBytes(used.diskBytes)} disk${formatQuota(quota.diskBytes, formatBytes)}`;
+/** Formats what is allocated to the matching VMs. Without a filter, it adds the cluster's quotas, where 0 means none. */
+const formatTotals = ({ used, quota }: ListVmsOutput, isFiltered: boolean): string => {
+  const formatQuota = (limit: number, format: (value: number) => string = String): string =>
+    limit === 0 || isFiltered ? '' : ` (quota ${format(limit)})`;
+  return [
+    formatPlural(used.vms, 'VM') + (used.vms >= 0.9 * quota.vms ? formatQuota(quota.vms) : ''),
+    formatPlural(used.cpus, 'vCPU') + formatQuota(quota.cpus),
+    `${formatBytes(used.memoryBytes)} memory${formatQuota(quota.memoryBytes, formatBytes)}`,
+    `${formatBytes(used.diskBytes)} disk${formatQuota(quota.diskBytes, formatBytes)}`,
+  ].join(' · ');
 };
-
-const NoVms = ({ children }: { readonly children: ReactNode }) => (
-  <div className="flex flex-col items-center gap-3 py-10 text-center">
-    <Monitor aria-hidden className="size-8 text-faint" />
-    <p className="text-base font-semibold">No VMs yet</p>
-    <p className="max-w-md text-soft">Create a VM with the default settings, then open its console in your browser.</p>
-    {children}
-  </div>
-);

@@ -1,0 +1,239 @@
+'use client';
+
+// The actions on the selected VMs of the list.
+
+import { canManageProject } from '@quorate/core/access/project-access';
+import type { Vm } from '@quorate/core/api/vms';
+import { ComputeNameSchema } from '@quorate/core/vms/vm';
+import { Archive, ArrowRightLeft, Camera, Play, Power, PowerOff, RotateCw, Tags, Trash2 } from 'lucide-react';
+import { useState } from 'react';
+import type { BulkAction } from '../../components/bulk/bulk-action';
+import { BulkDialog } from '../../components/bulk/bulk-dialog';
+import type { Selection } from '../../components/bulk/selection';
+import { toLabels, validateLabelText } from '../../components/form/label-draft';
+import { usePageContext } from '../../components/page-context';
+import { type ApiClient, useApi } from '../../lib/api-context';
+import { useRefreshCompute } from '../../lib/compute-queries';
+import { capitalizeSentence, formatCount } from '../../lib/format';
+import { useRoles } from '../../lib/project-context';
+import { getFullName } from '../../lib/resources';
+import type { IdempotencyOptions } from '../../lib/use-api-mutation';
+import { ActionMenu } from '../../ui/action-menu';
+import { Button } from '../../ui/button';
+import { TextField } from '../../ui/text-field';
+import { getBlockedReason, type VmOperation } from './describe-vm';
+import { findUnusedName } from './vm-draft';
+
+/** A text that the user enters once for all VMs. `validate` returns null if the text is valid. */
+type Field = {
+  readonly label: string;
+  readonly placeholder?: string;
+  readonly suggest?: (vms: readonly Vm[]) => string;
+  readonly validate: (text: string) => string | null;
+};
+
+type VmBulkAction = Pick<BulkAction<Vm>, 'consequence' | 'done' | 'icon' | 'isHarmless' | 'verb'> & {
+  readonly word?: string;
+  /** The action skips a VM on which this operation is not possible. */
+  readonly operation?: VmOperation;
+  readonly field?: Field;
+  readonly run: (
+    api: ApiClient,
+    target: { readonly name: string; readonly id: string; readonly text: string },
+    idempotency: IdempotencyOptions,
+  ) => Promise<unknown>;
+};
+
+/** Splits `app=web, canary-` into terms. As in kubectl, a key that ends with a hyphen removes the label. */
+const parseLabelTerms = (text: string) =>
+  text.split(/\s*,\s*/).map((term) => ({ line: term.replace(/^([^=]+)-$/, '$1'), isRemoved: /^[^=]+-$/.test(term) }));
+
+const validateLabelTerms = (text: string): string | null =>
+  text === '' ? 'Enter a label.' : validateLabelText(parseLabelTerms(text).map(({ line }) => line).join('\n'));
+
+const toLabelChanges = (text: string): Record<string, string | null> =>
+  Object.fromEntries(
+    parseLabelTerms(text).flatMap(({ line, isRemoved }) =>
+      Object.entries(toLabels(line)).map(([key, value]) => [key, isRemoved ? null : value]),
+    ),
+  );
+
+/** The first actions are buttons, and the others are in the menu. */
+const BUTTON_COUNT = 2;
+const ACTIONS: readonly VmBulkAction[] = [
+  {
+    verb: 'Start',
+    done: 'starting',
+    icon: Play,
+    consequence: 'Each VM is started on its host.',
+    isHarmless: true,
+    operation: 'start',
+    run: (api, { name }, idempotency) => api.vms.start.mutate({ name }, idempotency),
+  },
+  {
+    verb: 'Shut down',
+    done: 'shutting down',
+    icon: Power,
+    consequence: 'A VM that does not shut down within two minutes keeps running.',
+    operation: 'shutdown',
+    run: (api, { name }, idempotency) => api.vms.stop.mutate({ name }, idempotency),
+  },
+  {
+    verb: 'Reboot',
+    done: 'rebooting',
+    icon: RotateCw,
+    consequence: 'The VMs reboot concurrently, and apply their pending changes.',
+    operation: 'reboot',
+    run: (api, { name }, idempotency) => api.vms.reboot.mutate({ name }, idempotency),
+  },
+  {
+    verb: 'Power off',
+    done: 'powering off',
+    icon: PowerOff,
+    consequence: 'Each VM stops immediately. Data that a guest has not written to its disks is lost.',
+    operation: 'stop',
+    run: (api, { name }, idempotency) => api.vms.stop.mutate({ name, force: true }, idempotency),
+  },
+  {
+    verb: 'Snapshot',
+    done: 'creating a snapshot',
+    icon: Camera,
+    consequence: 'Each snapshot contains the disks, and not the memory.',
+    isHarmless: true,
+    operation: 'snapshot',
+    field: {
+      label: 'Snapshot name',
+      suggest: (vms) =>
+        findUnusedName(
+          'snapshot',
+          vms.flatMap(({ status }) => status.snapshots.map(({ name }) => name)),
+        ),
+      validate: (text) => ComputeNameSchema.safeParse(text).error?.issues[0]?.message ?? null,
+    },
+    run: (api, { name, text }, idempotency) => api.vms.snapshot.mutate({ name, snapshot: text }, idempotency),
+  },
+  {
+    verb: 'Back up',
+    done: 'being backed up',
+    icon: Archive,
+    consequence: 'Each VM is backed up to the default destination.',
+    isHarmless: true,
+    operation: 'snapshot',
+    run: (api, { name }, idempotency) => api.vmBackups.create.mutate({ vm: name }, idempotency),
+  },
+  {
+    verb: 'Label',
+    done: 'labeled',
+    icon: Tags,
+    consequence: 'Other labels are kept. Labels can change the security groups, load balancers and backups of a VM.',
+    isHarmless: true,
+    field: {
+      label: 'Labels to set (key=value) or remove (key-)',
+      placeholder: 'env=production, canary-',
+      validate: validateLabelTerms,
+    },
+    run: (api, { name, text }, idempotency) =>
+      api.vms.setMetadata.mutate({ name, labels: toLabelChanges(text) }, idempotency),
+  },
+  {
+    verb: 'Migrate',
+    done: 'migrating',
+    icon: ArrowRightLeft,
+    consequence: 'Each VM is migrated to the best other host. A running VM that would need downtime is not migrated.',
+    operation: 'migrate',
+    run: (api, { name }, idempotency) => api.vms.migrate.mutate({ name }, idempotency),
+  },
+  {
+    verb: 'Delete',
+    done: 'being deleted',
+    icon: Trash2,
+    consequence: 'Each VM is powered off and permanently deleted, with its disks and snapshots. Its backups are kept.',
+    word: 'delete',
+    operation: 'delete',
+    run: (api, { name, id }, idempotency) =>
+      api.vms.delete.mutate({ name, confirm: name, expectedId: id }, idempotency),
+  },
+];
+
+/** `vms` are captured at the time of the click, because the list keeps changing. */
+type Request = { readonly action: VmBulkAction; readonly vms: readonly Vm[] };
+
+/** Keep this component mounted while nothing is selected, so that the dialog can show the result. */
+export const VmBulkActions = ({ selection }: { readonly selection: Selection<Vm> }) => {
+  const roles = useRoles();
+  const disabledReason = usePageContext().disabledReasonFor('developer');
+  const [request, setRequest] = useState<Request | null>(null);
+  const manageable = selection.selected.filter(({ metadata }) => canManageProject(roles, metadata.project));
+  const offered = ACTIONS.filter(({ operation }) => roles.role !== 'member' || operation !== 'migrate');
+  const items = offered.map((action) => {
+    const { verb, icon, operation } = action;
+    const vms = manageable.filter((vm) => operation === undefined || getBlockedReason(vm, operation) === null);
+    return {
+      label: `${verb}…`,
+      icon,
+      isDanger: operation === 'delete',
+      disabledReason: disabledReason ?? (vms.length === 0 ? 'This is not possible for any selected VM.' : null),
+      onSelect: () => setRequest({ action, vms }),
+    };
+  });
+  return (
+    <>
+      {selection.selected.length > 0 && (
+        <div role="group" aria-label="Selected VMs" className="ml-auto flex flex-wrap items-center gap-2">
+          <span className="text-xs text-soft">{formatCount(selection.selected.length)} selected</span>
+          {items.slice(0, BUTTON_COUNT).map(({ label, icon, disabledReason, onSelect }) => (
+            <Button key={label} size="small" icon={icon} disabledReason={disabledReason} onClick={onSelect}>
+              {label}
+            </Button>
+          ))}
+          <ActionMenu name="the selected VMs" actions={items.slice(BUTTON_COUNT)} />
+        </div>
+      )}
+      {request && <VmBulkDialog {...request} selection={selection} onClose={() => setRequest(null)} />}
+    </>
+  );
+};
+
+type DialogProps = Request & { readonly selection: Selection<Vm>; readonly onClose: () => void };
+
+const VmBulkDialog = ({ action: { field, run, word, ...action }, vms, selection, onClose }: DialogProps) => {
+  const api = useApi();
+  const refresh = useRefreshCompute();
+  const disabledReason = usePageContext().disabledReasonFor('developer');
+  const [entered, setEntered] = useState(field?.suggest?.(vms) ?? '');
+  const text = entered.trim();
+  const problem = field?.validate(text) ?? null;
+  const error = problem && capitalizeSentence(problem);
+  return (
+    <BulkDialog
+      action={{
+        ...action,
+        word: word ?? null,
+        run: ({ metadata: { fullName: name, id } }, idempotency) => run(api, { name, id, text }, idempotency),
+      }}
+      items={vms}
+      noun="VM"
+      getKey={selection.getKey}
+      getName={getFullName}
+      disabledReason={disabledReason ?? error}
+      onSettled={() => {
+        selection.clear();
+        refresh();
+      }}
+      onClose={onClose}
+    >
+      {field && (
+        <TextField
+          label={field.label}
+          mono
+          autoComplete="off"
+          autoCapitalize="none"
+          placeholder={field.placeholder}
+          value={entered}
+          error={text === '' ? null : error}
+          onValue={setEntered}
+        />
+      )}
+    </BulkDialog>
+  );
+};
