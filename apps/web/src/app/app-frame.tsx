@@ -8,7 +8,6 @@ import type { ReactNode } from 'react';
 import { useNow } from '../components/clock';
 import { IncidentMessage } from '../components/incident';
 import { type CurrentUser, type PageContext, PageContextProvider } from '../components/page-context';
-import { RequestWarningsBanner } from '../components/request-warnings-banner';
 import { SUSPENSION_CODES, SuspendedBanner } from '../components/suspended-banner';
 import { UnconfirmedChangesBanner } from '../components/unconfirmed-changes-banner';
 import { getReadBlockedReason, getWriteBlockedReason, isStaleStatus } from '../lib/live/freshness';
@@ -81,7 +80,6 @@ export const AppFrame = (props: AppFrameProps) => {
           .map((incident) => <IncidentMessage key={incident.id} incident={incident} />)}
       {fault === null && <SuspendedBanner healthChecks={status.healthChecks} />}
       <UnconfirmedChangesBanner />
-      <RequestWarningsBanner />
       {!ownHeading && <PageHeader title={title} help={help} isDetail={isDetail} actions={actions?.(page)} />}
       <div className={`flex min-w-0 flex-col gap-3 ${isStale ? 'grayscale' : ''}`}>
         <ViewName value={ownHeading || isDetail ? null : (view?.label ?? null)}>{children(page)}</ViewName>

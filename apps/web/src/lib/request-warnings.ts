@@ -1,6 +1,6 @@
 /**
- * The warnings in the responses to the user's changes. A banner shows them until they are dismissed, because the dialog
- * of a successful change is closed. They are stored in the session's query cache, so signing out removes them.
+ * The warnings in the responses to the user's changes. The VM's page shows them until they are dismissed or the VM is
+ * changed again. They are stored in the session's query cache, so signing out removes them.
  */
 import type { Warning } from '@quorate/core/api/warnings';
 import { type QueryClient, queryOptions, skipToken } from '@tanstack/react-query';
@@ -16,9 +16,9 @@ export const requestWarningsQuery = queryOptions<Readonly<Record<string, readonl
 export const setRequestWarnings = (queryClient: QueryClient, name: string, warnings: readonly Warning[]): void =>
   void queryClient.setQueryData(requestWarningsQuery.queryKey, (byName) => ({ ...byName, [name]: warnings }));
 
-/** Stores the warnings of a response, if it has any. */
+/** Replaces the warnings of the resource that a response names. */
 export const reportResponseWarnings = (queryClient: QueryClient, response: unknown): void => {
-  const { name, warnings } = (response ?? {}) as { readonly name?: string; readonly warnings?: readonly Warning[] };
+  const { name, warnings = [] } = (response ?? {}) as { readonly name?: string; readonly warnings?: readonly Warning[] };
   // Some responses have warnings that are plain text, which their own pages show.
-  if (name !== undefined && warnings?.[0]?.code !== undefined) setRequestWarnings(queryClient, name, warnings);
+  if (name !== undefined && warnings.every(({ code }) => code !== undefined)) setRequestWarnings(queryClient, name, warnings);
 };

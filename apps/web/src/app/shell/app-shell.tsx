@@ -10,6 +10,7 @@ import { ReloadNotice } from './reload-notice';
 import { ServingNotice } from './serving-notice';
 import { ShellHeader } from './shell-header';
 import { useAnnouncement } from './use-announcement';
+import { useSearchParams } from 'next/navigation';
 
 type AppShellProps = {
   /** The path of the current page. */
@@ -21,11 +22,13 @@ type AppShellProps = {
 export const AppShell = ({ path, children }: AppShellProps) => {
   const { status, receivedAtMs } = useLive();
   const announcement = useAnnouncement(status);
+  // A console in its own window has no navigation.
+  const isWindow = useSearchParams().has('window');
   return (
     <ClockProvider offsetMs={status ? Date.parse(status.observedAt) - receivedAtMs : 0}>
-      <NavRail path={path} />
-      <div className="lg:pl-48">
-        <ShellHeader path={path} status={status} />
+      {!isWindow && <NavRail path={path} />}
+      <div className={isWindow ? undefined : 'lg:pl-48'}>
+        {!isWindow && <ShellHeader path={path} status={status} />}
         <main
           id="main"
           tabIndex={-1}

@@ -10,11 +10,12 @@ import { LoadingBoundary } from '../../components/lazy-dialog';
 import { lazyVmCharts } from '../../features/metrics/lazy-vm-charts';
 import { type CreatedVm, CreateVmPage } from '../../features/vms/create-vm-page';
 import { VmView } from '../../features/vms/vm-view';
-import { VmsPanel } from '../../features/vms/vms-panel';
+import { AddVmButtons, VmsPanel } from '../../features/vms/vms-panel';
 import { navigate, replaceQuery } from '../../lib/navigate';
 import { ProjectScope, useFollowProject, useProject, useRoles } from '../../lib/project-context';
 import { Empty } from '../../ui/empty';
 import { AppFrame } from '../app-frame';
+import { VmSwitcher } from '../../features/vms/vm-switcher';
 
 const charts: Parameters<typeof VmView>[0]['charts'] = (vm) => (
   <LoadingBoundary>
@@ -35,8 +36,8 @@ export const VmsRoute = () => {
     setCreatedVm(vm);
     // Remove the form's query parameter, so that the Back button leads to the list.
     replaceQuery('');
-    // Show the new VM booting. Installers use the graphical console.
-    navigate(vmPagePath(vm.name, vm.hasIso ? 'screen' : 'console'));
+    // Show the new VM booting.
+    navigate(vmPagePath(vm.name, 'console'));
   };
   if (project !== null && name && !canViewProject(roles, project))
     return (
@@ -48,15 +49,29 @@ export const VmsRoute = () => {
         {() => <CreateVmPage onCreated={showCreatedVm} />}
       </AppFrame>
     );
-  return name ? (
+  if (!name)
+    return (
+      <AppFrame title="VMs" actions={() => <AddVmButtons />}>
+        {() => <VmsPanel key={selected} />}
+      </AppFrame>
+    );
+  const view = <VmView key={name} name={name} createdVm={createdVm?.name === name ? createdVm : null} charts={charts} />;
+  return (
     <ProjectScope value={project}>
       <AppFrame title={name} ownHeading>
-        {() => (
-          <VmView key={name} name={name} createdVm={createdVm?.name === name ? createdVm : null} charts={charts} />
-        )}
+        {() =>
+          query.has('window') ? (
+            view
+          ) : (
+            <div className="grid grid-cols-1 items-start gap-x-4 gap-y-2 xl:grid-cols-[10rem_minmax(0,1fr)]">
+              <ProjectScope value={selected}>
+                <VmSwitcher current={name} />
+              </ProjectScope>
+              <div className="flex min-w-0 flex-col gap-3">{view}</div>
+            </div>
+          )
+        }
       </AppFrame>
     </ProjectScope>
-  ) : (
-    <AppFrame title="VMs">{() => <VmsPanel key={selected} />}</AppFrame>
   );
 };

@@ -80,7 +80,6 @@ export const NameField = <Values extends FieldValues, Input>(
     autoComplete="off"
     autoCapitalize="none"
     spellCheck={false}
-    hint="Use up to 40 lowercase letters, digits and hyphens. Start with a letter and do not end with a hyphen."
     {...props}
   />
 );

@@ -53,7 +53,7 @@ export const CloudInitDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
     <FormDialog
       form={form}
       title={`Reset the SSH keys or password of ${vm.metadata.fullName}`}
-      description="Empty fields keep their values. The guest applies the change when you next start or reboot the VM in Quorate. Its SSH host keys are kept, and one-time scripts do not run again. If the VM has no cloud-init seed yet, as after an import, the scripts in new user data run once."
+      description="Empty fields keep their values. The change applies at the next start or reboot. In an imported VM, the scripts in new user data run once."
       verb="Save"
       icon={KeyRound}
       disabledReason={Object.keys(toChanges(values)).length === 0 ? 'Enter a change.' : null}
@@ -67,7 +67,7 @@ export const CloudInitDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
         name="sshKeys"
         label="SSH keys"
         rows={2}
-        hint="These keys replace the keys that Quorate installed. Keys that were added in the guest are kept."
+        hint="Replaces the keys that Quorate installed."
       />
       {savedKeyNames.length > 0 && (
         <FormCheckbox control={control} name="useSavedKeys">
@@ -113,12 +113,11 @@ export const CloudInitFileFields = () => {
         spellCheck={false}
         placeholder="#cloud-config"
         disabled={hasChosenFile}
-        hint="Ignition and Talos configurations also work. The guest receives this text unchanged. Quorate keeps the text secret and cannot show it again."
+        hint="Ignition and Talos configurations also work. The text cannot be shown again."
       />
       <FileField
         label="User data file"
         accept=""
-        hint="Choose a file instead of entering text, for example if the data is compressed."
         onFile={(file) => void chooseFile(file)}
       />
       <FieldError message={formState.errors.userDataBase64?.message} />
@@ -128,7 +127,7 @@ export const CloudInitFileFields = () => {
         label="Cloud-init network configuration"
         rows={2}
         spellCheck={false}
-        hint="Use version 1 or 2. If this field is empty, Quorate configures the NICs of a new VM."
+        hint="Version 1 or 2. Leave it empty for the default."
       />
     </>
   );

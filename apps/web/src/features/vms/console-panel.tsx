@@ -1,14 +1,14 @@
 'use client';
 
-// The Serial console and VNC console tabs of a VM. The terminal and the VNC viewer are loaded on demand.
+// The Console tab of a VM. The terminal and the VNC viewer are loaded on demand.
 
 import { canManageProject } from '@quorate/core/access/project-access';
 import type { VmConsoleInput } from '@quorate/core/api/vm-console';
 import type { Vm } from '@quorate/core/api/vms';
 import { describeRunningJob } from '@quorate/core/tasks/job-titles';
-import { KeyRound, Maximize } from 'lucide-react';
-import { type ComponentProps, type KeyboardEvent, Suspense, useRef, useState } from 'react';
-import { Code } from '../../components/compute-components';
+import { KeyRound, Maximize, SquareArrowOutUpRight } from 'lucide-react';
+import { type ComponentProps, type KeyboardEvent, type ReactNode, Suspense, useRef, useState } from 'react';
+import { Code, vmPagePath } from '../../components/compute-components';
 import { usePreloadDialogs } from '../../components/lazy-dialog';
 import { usePageContext } from '../../components/page-context';
 import { createLazyComponent } from '../../lib/lazy-component';
@@ -25,6 +25,9 @@ import { isOff, isUnreported } from './describe-vm';
 import type { SerialConsole } from './serial-console';
 import type { ConsoleConnection } from './use-console';
 import type { VncConsole, VncConsoleHandle } from './vnc-console';
+import { toHref } from '../../lib/navigate';
+import { useQueryParams } from '../../lib/use-query-params';
+import { Segmented } from '../../ui/segmented';
 
 const lazySerialConsole = createLazyComponent<ComponentProps<typeof SerialConsole>>(() =>
   import('./serial-console').then((file) => file.SerialConsole),
@@ -43,7 +46,7 @@ const getUnavailableReason = (vm: Vm, kind: ConsoleKind): string | null => {
   if (!isUnavailable) return null;
   if (vm.status.task) return `${describeRunningJob(vm.status.task.kind)}…`;
   return isUnreported(vm)
-    ? `Waiting for node ${vm.status.node}. The console reconnects automatically when the node responds.`
+    ? `Waiting for ${vm.status.node}. The console reconnects automatically.`
     : `${vm.metadata.fullName} is not running. Start the VM to use the VNC console.`;
 };
 
@@ -57,39 +60,70 @@ const describeConnectionFailure = ({ failures, failure }: ConsoleConnection): st
 const describeEmptyConsole = (vm: Vm): string => {
   if (vm.status.task) return `${describeRunningJob(vm.status.task.kind)}…`;
   if (isOff(vm)) return `${vm.metadata.fullName} is not running. Start the VM to see its console output.`;
-  return 'The guest has not written anything to the serial console yet. Press Enter, or try the VNC console. Some guests do not use the serial port.';
+  return 'The guest has not written anything to the serial console yet. Press Enter, or try the VNC console.';
 };
 
-/**
- * Shows the serial or VNC console of a VM, with its connection state and, if the console is unavailable, the reason.
- * `signIn` holds the credentials of a VM that was just created.
- */
-export const ConsolePanel = ({
-  vm,
-  kind,
-  signIn,
-}: {
+const KINDS = [
+  { value: 'serial', label: 'Serial' },
+  { value: 'vnc', label: 'VNC' },
+] as const;
+
+/** Installers and Windows do not use the serial port. */
+const getDefaultKind = ({ spec, status }: Vm): ConsoleKind =>
+  spec.iso || status.bootIso || spec.profile === 'windows' ? 'vnc' : 'serial';
+
+type ConsolePanelProps = {
   readonly vm: Vm;
-  readonly kind: ConsoleKind;
+  /** Whether the console is in its own window. */
+  readonly isWindow: boolean;
+  /** The credentials of a VM that was just created. */
   readonly signIn: CreatedVm['signIn'];
-}) => {
-  const { disabledReason, disabledReasonFor } = usePageContext();
+};
+
+/** Shows the console that the URL parameter `console` selects, or the one that suits the VM. */
+export const ConsolePanel = ({ vm, isWindow, signIn }: ConsolePanelProps) => {
+  const { disabledReasonFor } = usePageContext();
+  const [query, updateQuery] = useQueryParams();
+  // The console must not change when an installer ejects its CD.
+  const [defaultKind] = useState(getDefaultKind(vm));
+  const kind = KINDS.find(({ value }) => value === query.get('console'))?.value ?? defaultKind;
   usePreloadDialogs(lazySerialConsole, lazyVncConsole);
+  if (!canManageProject(useRoles(), vm.metadata.project))
+    return (
+      <Panel title="Console">
+        <Empty icon={KeyRound} title="Console access requires the operator or developer role">
+          <p>{disabledReasonFor('developer')}</p>
+        </Empty>
+      </Panel>
+    );
+  const windowUrl = toHref(`${vmPagePath(vm.metadata.fullName, 'console')}&console=${kind}&window=1`);
+  const controls = (
+    <>
+      <Segmented label="Console type" segments={KINDS} value={kind} onChange={(console) => updateQuery({ console })} />
+      {!isWindow && (
+        <IconButton
+          icon={SquareArrowOutUpRight}
+          label="Open in a new window"
+          // Without `noopener`, the window would get a copy of this page's single-use session code.
+          onClick={() => void open(windowUrl, '_blank', 'noopener,width=1100,height=850')}
+        />
+      )}
+    </>
+  );
+  return <Console {...{ vm, kind, isWindow, signIn, controls }} />;
+};
+
+type ConsoleViewProps = ConsolePanelProps & { readonly kind: ConsoleKind; readonly controls: ReactNode };
+
+/** Shows one console with its connection state and, if the console is unavailable, the reason. */
+const Console = ({ vm, kind, isWindow, signIn, controls }: ConsoleViewProps) => {
+  const { disabledReason } = usePageContext();
   const [connection, setConnection] = useState<ConsoleConnection>({ isOpen: false, failures: 0, failure: null });
   const [hasOutput, setHasOutput] = useState(false);
   const [isScreenReaderMode, setIsScreenReaderMode] = useState(false);
   const viewer = useRef<VncConsoleHandle>(null);
   const container = useRef<HTMLDivElement>(null);
   const keyboardHint = useRef<HTMLParagraphElement>(null);
-  const title = kind === 'serial' ? 'Serial console' : 'VNC console';
-  if (!canManageProject(useRoles(), vm.metadata.project))
-    return (
-      <Panel title={title}>
-        <Empty icon={KeyRound} title="Console access requires the operator or developer role">
-          <p>{disabledReasonFor('developer')}</p>
-        </Empty>
-      </Panel>
-    );
   const unavailableReason = getUnavailableReason(vm, kind) ?? disabledReason;
   const consoleProps = { vm, canConnect: unavailableReason === null, onConnectionChange: setConnection };
   const connectedMessage = kind === 'serial' && !hasOutput ? describeEmptyConsole(vm) : null;
@@ -126,6 +160,7 @@ export const ConsolePanel = ({
           Send Ctrl-Alt-Del
         </Button>
       )}
+      {controls}
       <IconButton
         icon={Maximize}
         label="Full screen"
@@ -134,12 +169,12 @@ export const ConsolePanel = ({
     </>
   );
   return (
-    <Panel title={title} note={<ConnectionMark isOpen={connection.isOpen} />} actions={actions} flush>
+    <Panel title="Console" note={<ConnectionMark isOpen={connection.isOpen} />} actions={actions} flush>
       {signIn && <GuestCredentials {...signIn} />}
       <div
         ref={container}
         onKeyDownCapture={releaseKeyboard}
-        className="relative h-[max(22rem,100dvh-23rem)] overflow-hidden bg-[#000] p-2 -outline-offset-2 outline-accent focus-within:outline-2"
+        className={`relative overflow-hidden bg-[#000] p-2 -outline-offset-2 outline-accent focus-within:outline-2 ${isWindow ? 'h-[max(16rem,100dvh-9.5rem)]' : 'h-[max(22rem,100dvh-17rem)]'}`}
       >
         <Suspense>
           {kind === 'serial' ? (
@@ -168,8 +203,7 @@ export const ConsolePanel = ({
         tabIndex={-1}
         className="rounded-b-xl px-4 py-2 text-xs text-faint focus-visible:-outline-offset-2"
       >
-        Click the console to type. All keys are then sent to the guest. Press <Code>Ctrl ]</Code> to release the
-        keyboard.
+Press <Code>Ctrl ]</Code> to release the keyboard.
       </p>
     </Panel>
   );
@@ -189,7 +223,7 @@ export const GuestCredentials = ({ user, password }: NonNullable<CreatedVm['sign
       <Code>{password}</Code>
       <CopyButton text={password} description="the password" />
       <span className="text-xs text-soft">
-        Save this password now. It cannot be shown again after you leave the VMs page.
+        Save this password now. It cannot be shown again.
       </span>
     </p>
   );

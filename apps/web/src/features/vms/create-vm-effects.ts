@@ -111,7 +111,7 @@ export const findHaProblem = (draft: Pick<VmDraft, 'pool' | 'disks'>, { pools, i
     const remedy = isAdmin
       ? 'Create a shared pool on the Storage page, and allow the project to use it.'
       : 'Ask an administrator to provide one.';
-    return `High availability requires a storage pool that several nodes share, and this project cannot use one. ${remedy}`;
+    return `High availability requires a shared pool, and this project cannot use one. ${remedy}`;
   }
   const local = [draft.pool, ...draft.disks.map(({ pool }) => pool)].find((pool) => pool && !shared.includes(pool));
   if (local === undefined) return null;

@@ -13,7 +13,6 @@ import { type ReactNode, useState } from 'react';
 import { useFormContext } from 'react-hook-form';
 import { ComputeFailure } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
-import { AdvancedOptions } from '../../components/form/advanced-options';
 import { FormCheckbox } from '../../components/form/fields';
 import { Form } from '../../components/form/form';
 import { NameField } from '../../components/form/form-dialog';
@@ -64,14 +63,13 @@ import {
   type VmDraft,
   validateNics,
 } from './vm-draft';
-import { canRunVms, NicFields } from './vm-fields';
+import { canRunVms, NetworkField, NicFields, NO_HOST_REASON } from './vm-fields';
 import { SettingFields } from './vm-setting-fields';
 
 /** A VM that was just created. `signIn` holds the guest's credentials, which the API cannot return later. */
 export type CreatedVm = {
   readonly name: string;
   readonly jobId: string;
-  readonly hasIso: boolean;
   readonly signIn: Pick<CloudInit, 'user' | 'password'> | undefined;
 };
 
@@ -117,7 +115,6 @@ export const CreateVmPage = ({ onCreated }: CreateVmProps) => {
     <SelectField
       label="Create in project"
       size="normal"
-      hint={selected === null ? 'Choosing another project resets the form.' : undefined}
       options={[...new Set([...(selected === null ? names : []), project])].map((name) => ({
         value: name,
         label: name,
@@ -182,10 +179,10 @@ const useCreateVm = (onCreated: CreateVmProps['onCreated']) => {
   const queryClient = useQueryClient();
   return useComputeMutation({
     run: (input: CreateVmInput, idempotency) => api.vms.create.mutate(input, idempotency),
-    onSuccess: ({ name, jobId }, { spec: { cloudInit, iso } }) => {
+    onSuccess: ({ name, jobId }, { spec: { cloudInit } }) => {
       // Discard cached data about an earlier VM that had the same name.
       queryClient.removeQueries({ queryKey: vmKey(trpc, name) });
-      onCreated({ name, jobId, hasIso: iso !== undefined, signIn: cloudInit });
+      onCreated({ name, jobId, signIn: cloudInit });
     },
     gcTime: 0,
   });
@@ -201,7 +198,7 @@ const CreateVmForm = (props: FormProps) => {
   const invalidReason = validateNics(draft.nics) ?? (draft.ha ? haProblem : null);
   const disabledReason =
     usePageContext().disabledReasonFor('developer', project) ??
-    (nodes?.some(canRunVms) === false ? 'No node is ready to run VMs.' : invalidReason);
+    (nodes?.some(canRunVms) === false ? NO_HOST_REASON : invalidReason);
   return (
     <>
       {nodes && <NoUsableNodeNotice nodes={nodes} />}
@@ -211,36 +208,18 @@ const CreateVmForm = (props: FormProps) => {
         isBlocked={disabledReason !== null || create.isPending}
         onSubmit={(input) => create.mutate(withFullName(input, qualify))}
       >
-        <div className="flex min-w-0 flex-col gap-4">
-          <Section title="General">
-            <div className={`grid items-start gap-3 ${projectField ? 'sm:grid-cols-2' : ''}`}>
-              {projectField}
-              <NameField control={form.control} name="name" />
-            </div>
-          </Section>
-          <ImageSection choices={choices} />
-          <SizeSection />
-          <DisksSection choices={choices} />
-          <DevicesSection />
-          <Section title="Networking">
-            <NicFields />
-          </Section>
-          {supportsCloudInit(image) && <AccessSection />}
-          <LabelsSection />
-          <ProtectionSection
-            project={project}
-            draft={draft}
-            haProblem={haProblem}
-            onCreatePolicy={() => setIsPolicyOpen(true)}
-          />
-          <PlacementSection draft={draft} />
-          <div className="rounded-xl border border-line bg-surface p-4 shadow-panel">
-            <AdvancedOptions>
-              {supportsUserData(image) && <CloudInitFileFields />}
-              <SettingFields isNew />
-            </AdvancedOptions>
-          </div>
-        </div>
+<div className="min-w-0 rounded-xl border border-line bg-surface shadow-panel">
+<div className="grid items-start gap-3 px-4 py-3 sm:auto-cols-fr sm:grid-flow-col">
+{projectField}
+<NameField control={form.control} name="name" />
+<NetworkField index={0} />
+</div>
+<ImageSection choices={choices} />
+<SizeSection />
+{supportsCloudInit(image) && <AccessSection />}
+<ProtectionSection project={project} draft={draft} haProblem={haProblem} onCreatePolicy={() => setIsPolicyOpen(true)} />
+<AdvancedSections choices={choices} image={image} draft={draft} />
+</div>
         <SummaryPanel disabledReason={disabledReason} mutation={create}>
           <CreateVmSummary draft={draft} image={image} project={project} haProblem={haProblem} />
         </SummaryPanel>
@@ -248,6 +227,28 @@ const CreateVmForm = (props: FormProps) => {
       {/* The submit event of a dialog inside the form would also create the VM. */}
       {isPolicyOpen && <BackupPolicyDialog policy={null} onClose={() => setIsPolicyOpen(false)} />}
     </>
+  );
+};
+
+type AdvancedProps = Pick<FormProps, 'choices'> & { readonly image: LabeledChoice | undefined; readonly draft: VmDraft };
+
+/** `Form` expands these sections if one of their fields is invalid. */
+const AdvancedSections = ({ choices, image, draft }: AdvancedProps) => {
+  const { control } = useFormContext<VmDraft>();
+  return (
+    <details className="border-t border-line">
+      <summary className="rounded-b-xl px-4 py-2.5 font-medium text-accent select-none focus-visible:-outline-offset-2">Advanced options</summary>
+      <LabelsSection />
+      <DisksSection choices={choices} />
+      <Section title="NICs">
+        <NicFields omitsFirstNetwork />
+        {supportsCloudInit(image) && <FormCheckbox control={control} name="forwardSsh">Publish SSH on a free port of the host</FormCheckbox>}
+      </Section>
+      <DevicesSection />
+      <PlacementSection draft={draft} />
+      {supportsUserData(image) && <Section title="Cloud-init"><CloudInitFileFields /></Section>}
+      <Section title="Settings"><SettingFields isNew /></Section>
+    </details>
   );
 };
 
@@ -263,9 +264,9 @@ const SummaryPanel = ({ disabledReason, mutation, children }: SummaryPanelProps)
   return (
     <section
       aria-label="Summary"
-      className="flex min-w-0 flex-col rounded-xl border border-line bg-surface shadow-panel min-[56rem]:sticky min-[56rem]:top-18 min-[56rem]:max-h-[calc(100dvh-5.5rem)]"
+      className="flex min-w-0 flex-col rounded-xl border border-line bg-surface shadow-panel min-[56rem]:sticky min-[56rem]:top-14 min-[56rem]:max-h-[calc(100dvh-5.5rem)]"
     >
-      <h2 className="flex min-h-12 items-center border-b border-line px-4 text-sm font-semibold">Summary</h2>
+      <h2 className="flex min-h-10 items-center border-b border-line px-4 text-sm font-semibold">Summary</h2>
       <div className="relative flex flex-col gap-3 overflow-y-auto p-4">
         {children}
         {mutation.failure && (

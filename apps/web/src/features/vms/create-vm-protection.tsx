@@ -8,7 +8,7 @@ import { toMatchingLabels } from '@quorate/core/resources/label-selector';
 import type { Labels } from '@quorate/core/resources/metadata';
 import { Plus } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
-import { DocumentLink } from '../../components/document-link';
+import { Help } from '../../components/help';
 import { ReadFailure } from '../../components/failure-notice';
 import { FieldError } from '../../components/form/fields';
 import { toLabels, toLabelText } from '../../components/form/label-draft';
@@ -40,27 +40,14 @@ export const ProtectionSection = ({ project, draft, haProblem, onCreatePolicy }:
   const query = useVmBackupPolicies();
   const policies = query.data?.items.filter(({ metadata }) => metadata.project === project);
   return (
-    <Section title="Protection">
+<Section title="Protection" note={<span className="-my-1 ml-auto"><Button size="small" icon={Plus} disabledReason={disabledReasonFor('developer', project)} onClick={onCreatePolicy}>Create backup policy…</Button></span>}>
       <HaCheckbox draft={draft} problem={haProblem} />
-      <div role="group" aria-label="Backup" className="flex flex-col gap-3 border-t border-line pt-3">
+      <div role="group" aria-label="Backup" className="flex flex-col gap-2 empty:hidden">
         <ReadFailure error={query.error} subject="The backup policies" hasStaleData={policies !== undefined} />
         {query.isPending && <Skeleton className="h-9" />}
-        {policies?.length === 0 && (
-          <p className="text-soft">This project has no backup policy. Create one to back up the VM on a schedule.</p>
-        )}
         {policies?.map((policy) => (
           <PolicyCheckbox key={policy.metadata.id} policy={policy} project={project} />
         ))}
-        <div>
-          <Button
-            size="small"
-            icon={Plus}
-            disabledReason={disabledReasonFor('developer', project)}
-            onClick={onCreatePolicy}
-          >
-            Create backup policy…
-          </Button>
-        </div>
       </div>
     </Section>
   );
@@ -76,14 +63,13 @@ const HaCheckbox = ({ draft, problem }: { readonly draft: VmDraft; readonly prob
   const description = ha && pool !== undefined ? describeFencing(pool) : 'HA stores the disks in a shared pool.';
   return (
     <>
-      <Checkbox checked={ha} disabled={problem !== null && !ha} onChange={(isChecked) => setValue('ha', isChecked)}>
-        High availability (HA): restart the VM on another node if its node fails
-        {!(ha && problem) && (
-          <span className="block text-xs text-soft">
-            {problem ?? description} <DocumentLink to="guides/vm-high-availability">Learn more</DocumentLink>
-          </span>
-        )}
-      </Checkbox>
+<div className="flex items-start gap-1">
+<Checkbox checked={ha} disabled={problem !== null && !ha} onChange={(isChecked) => setValue('ha', isChecked)}>
+High availability: restart the VM if its host fails
+{problem && !ha && <span className="block text-xs text-soft">{problem}</span>}
+</Checkbox>
+<Help topic="high availability" text={description} to="guides/vm-high-availability" />
+</div>
       <FieldError message={(ha && problem) || undefined} />
     </>
   );
@@ -115,9 +101,9 @@ const PolicyCheckbox = ({ policy, project }: { readonly policy: VmBackupPolicy; 
       disabled={!canToggle}
       onChange={() => setValue('labels', toLabelText(toggled ?? labels))}
     >
-      Back up with policy {policy.metadata.name}
-      <span className="block text-xs text-soft wrap-anywhere">
-        {describeTiming(schedule)}. Keeps the {describePolicyRetention(retention)}. {describeSelection()}
+      Back up with policy {policy.metadata.name}{' '}
+      <span title={`Keeps the ${describePolicyRetention(retention)}.`} className="ml-2 text-xs text-soft wrap-anywhere">
+        {describeTiming(schedule)}. {describeSelection()}
       </span>
       {effects !== null && (
         <WarningText>{`${isSelected ? 'Clearing' : 'Selecting'} this option also ${effects}.`}</WarningText>

@@ -5,48 +5,53 @@
 import { PASSTHROUGH_LIMITS } from '@quorate/core/placement/device-assignment';
 import { MAX_DISKS } from '@quorate/core/vms/vm';
 import { Plus, X } from 'lucide-react';
-import type { ReactNode } from 'react';
+import { type ReactNode, useId } from 'react';
 import { useFieldArray, useFormContext } from 'react-hook-form';
-import { DocumentLink } from '../../components/document-link';
-import { FormCheckbox, FormCheckboxList, FormSelect, FormText, FormTextArea } from '../../components/form/fields';
+import { Help } from '../../components/help';
+import { FormCheckboxList, FormSelect, FormText, FormTextArea } from '../../components/form/fields';
 import { useAllowedPools, useDevices, useSavedSshKeys } from '../../lib/compute-queries';
 import { useProject } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
-import { Panel } from '../../ui/panel';
 import { findDefaultPool } from './create-vm-effects';
 import type { LabeledChoice } from './image-choices';
 import type { VmDraft } from './vm-draft';
 import { PlacementFields } from './vm-fields';
 
 export const PLACEMENT_RULES = [
-  ['requiredNodeSelectors', 'Required node labels', 'disk=ssd', 'The VM runs only on matching nodes.'],
-  ['preferredNodeSelectors', 'Preferred node labels', 'zone=a', 'The VM runs on a matching node if possible.'],
-  ['requiredAntiAffinity', 'Required anti-affinity', 'app=db', 'The VM never shares a node with matching VMs.'],
-  ['preferredAntiAffinity', 'Preferred anti-affinity', 'app=web', 'The VM avoids nodes with matching VMs.'],
+  ['requiredNodeSelectors', 'Required host labels', 'disk=ssd', 'The VM runs only on matching hosts.'],
+  ['preferredNodeSelectors', 'Preferred host labels', 'zone=a', 'The VM runs on a matching host if possible.'],
+  ['requiredAntiAffinity', 'Required anti-affinity', 'app=db', 'The VM never shares a host with matching VMs.'],
+  ['preferredAntiAffinity', 'Preferred anti-affinity', 'app=web', 'The VM avoids hosts with matching VMs.'],
 ] as const;
 
-type SectionProps = { readonly title: string; readonly note?: string; readonly children: ReactNode };
+type SectionProps = { readonly title: string; readonly note?: ReactNode; readonly children: ReactNode };
 
-/** A panel whose fields are listed one below the other. */
-export const Section = ({ children, ...panel }: SectionProps) => (
-  <Panel {...panel}>
-    <div className="flex flex-col gap-3">{children}</div>
-  </Panel>
-);
+/** A group of fields of the form, below a small heading. */
+export const Section = ({ title, note, children }: SectionProps) => {
+  const headingId = useId();
+  return (
+    <section aria-labelledby={headingId} className="flex flex-col gap-2 border-t border-line px-4 py-3">
+      <div className="flex items-center gap-2">
+        <h2 id={headingId} className="font-semibold">{title}</h2>
+        {note}
+      </div>
+      {children}
+    </section>
+  );
+};
 
 export const LabelsSection = () => {
   const { control } = useFormContext<VmDraft>();
   return (
-    <Section title="Metadata" note="Security groups, load balancers and backup policies select VMs by label.">
+    <Section title="Metadata" note={<Help topic="metadata" text="Security groups, load balancers and backup policies select VMs by label." />}>
       <div className="grid items-start gap-3 sm:grid-cols-2">
         <FormTextArea
           control={control}
           name="labels"
           label="Labels"
           rows={3}
-          placeholder="app=web"
-          hint="Enter one key=value pair per line."
+placeholder={'app=web\nenv=production'}
         />
         <FormText control={control} name="description" label="Description" placeholder="Optional" autoComplete="off" />
       </div>
@@ -134,39 +139,15 @@ export const DevicesSection = () => {
 export const AccessSection = () => {
   const { control } = useFormContext<VmDraft>();
   const savedNames = (useSavedSshKeys().data?.keys ?? []).map(({ name }) => name);
-  const keysHint =
-    savedNames.length === 0
-      ? 'Paste one public key per line, such as the content of ~/.ssh/id_ed25519.pub.'
-      : `Paste one public key per line, or leave the field empty to use your saved keys: ${savedNames.join(', ')}.`;
+  const text = { control, mono: true, autoComplete: 'off', autoCapitalize: 'none', spellCheck: false } as const;
   return (
-    <Section title="Access">
-      <div className="grid items-start gap-3 sm:grid-cols-2">
-        <FormText
-          control={control}
-          name="user"
-          label="User"
-          mono
-          autoComplete="off"
-          autoCapitalize="none"
-          hint="Created by cloud-init. Use up to 32 lowercase letters, digits, _ and -."
-        />
-        <FormText
-          control={control}
-          name="password"
-          label="Password"
-          mono
-          maxLength={128}
-          autoComplete="off"
-          autoCapitalize="none"
-          spellCheck={false}
-          hint="The password will be shown once more after the VM is created."
-        />
+    <div role="group" aria-label="Login" className="grid grid-cols-2 items-start gap-3 border-t border-line px-4 py-3 sm:grid-cols-4">
+      <FormText {...text} name="user" label="User" />
+      <FormText {...text} name="password" label="Password" maxLength={128} />
+      <div className="col-span-2">
+        <FormTextArea control={control} name="sshKeys" label="SSH keys" rows={1} placeholder={savedNames.length === 0 ? 'ssh-ed25519 AAAA…' : `Your saved keys: ${savedNames.join(', ')}`} />
       </div>
-      <FormTextArea control={control} name="sshKeys" label="SSH keys" rows={2} hint={keysHint} />
-      <FormCheckbox control={control} name="forwardSsh">
-        Publish SSH on a free port of the node (not needed for quorate ssh)
-      </FormCheckbox>
-    </Section>
+    </div>
   );
 };
 
@@ -176,37 +157,16 @@ export const PlacementSection = ({ draft }: { readonly draft: VmDraft }) => {
   const defaultPool = findDefaultPool(draft, useAllowedPools());
   const fallbackLabel = draft.ha
     ? 'Automatic (shared pool with the most free space)'
-    : "Default (the node's local pool)";
+    : "Default (the host's local pool)";
   return (
-    <Section title="Placement">
+    <Section title="Placement" note={<Help topic="placement" text="Enter one label selector per line." to="guides/vm-migration#vm-placement" />}>
       <PlacementFields defaultPoolLabel={defaultPool ? `Default (${defaultPool.metadata.name})` : fallbackLabel} />
-      <details>
-        <summary className="w-fit rounded-sm font-medium text-accent select-none">Placement rules</summary>
-        <p className="my-3 text-xs text-soft">
-          Enter one label selector per line.{' '}
-          <DocumentLink to="guides/vm-migration#vm-placement">About placement rules</DocumentLink>
-        </p>
-        <div className="grid items-start gap-3 sm:grid-cols-2">
-          {PLACEMENT_RULES.map(([name, label, placeholder, hint]) => (
-            <FormTextArea
-              key={name}
-              control={control}
-              name={`placement.${name}`}
-              {...{ label, placeholder, hint }}
-              rows={2}
-            />
-          ))}
-          <FormText
-            control={control}
-            name="spread"
-            label="Keep apart from VMs"
-            mono
-            autoComplete="off"
-            placeholder="web-1, web-2"
-            hint="The VM avoids the nodes of these VMs."
-          />
-        </div>
-      </details>
+      <div className="grid items-start gap-3 sm:grid-cols-2">
+        {PLACEMENT_RULES.map(([name, label, placeholder]) => (
+          <FormTextArea key={name} control={control} name={`placement.${name}`} {...{ label, placeholder }} rows={1} />
+        ))}
+        <FormText control={control} name="spread" label="Keep apart from VMs" mono autoComplete="off" placeholder="web-1, web-2" />
+      </div>
     </Section>
   );
 };

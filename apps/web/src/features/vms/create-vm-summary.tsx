@@ -58,7 +58,7 @@ export const CreateVmSummary = ({ draft, image, project, haProblem }: SummaryPro
         </Row>
         <Row name="Disks">{disks.map((size) => (size === '' ? 'Image size' : `${size} GiB`)).join(', ')}</Row>
         <Row name="Networks">{draft.nics.map(({ network }) => network).join(', ') || 'None'}</Row>
-        <Row name="Node">{draft.node || 'Automatic'}</Row>
+        <Row name="Host">{draft.node || 'Automatic'}</Row>
         <Row name="HA">
           {draft.ha && haProblem !== null ? <WarningText>Not possible</WarningText> : formatSwitch(draft.ha ?? false)}
         </Row>

@@ -1,15 +1,15 @@
 'use client';
 
-// The two sections of the Create VM page that offer tiles: the operating system and the size.
+// The sections of the Create VM page for the operating system and the size.
 
-import { type ReactNode, useId, useState } from 'react';
+import { type ReactNode, useId } from 'react';
 import { useFormContext } from 'react-hook-form';
 import { LINK_CLASSES } from '../../components/compute-components';
 import { FormSelect, FormText } from '../../components/form/fields';
 import { OsLogo } from '../../components/os-logo';
 import { PageLink } from '../../components/page-link';
 import { useAllowedPools, useNodes } from '../../lib/compute-queries';
-import { Panel } from '../../ui/panel';
+import { Section } from './create-vm-sections';
 import { SelectField } from '../../ui/select-field';
 import { groupImageChoices, type LabeledChoice } from './image-choices';
 import { getImageDefaults, getOvercommitWarnings, type VmDraft } from './vm-draft';
@@ -40,16 +40,15 @@ export const ImageSection = ({ choices }: { readonly choices: readonly LabeledCh
         for (const field of fields) setValue(field, defaults[field]);
     setValue('image', name);
   };
-  const options = selected?.choices.map(({ name, label }) => ({ value: name, label })) ?? [];
+  const options = selected?.choices.map(({ name, label, needsDownload }) => ({ value: name, label: needsDownload ? `${label} (downloaded on first use)` : label })) ?? [];
   const addImage = (
-    <PageLink href="/images?new=1" className={`text-xs ${LINK_CLASSES}`}>
+    <PageLink href="/images?new=1" className={`ml-auto text-xs ${LINK_CLASSES}`}>
       Add a custom image
     </PageLink>
   );
   return (
-    <Panel title="Operating system" actions={addImage}>
-      <div className="flex flex-col gap-3">
-        <TileGroup label="Boot source">
+    <Section title="Operating system" note={addImage}>
+<div role="radiogroup" aria-label="Boot source" className="grid grid-cols-2 gap-1.5 sm:grid-cols-[repeat(auto-fill,minmax(9.5rem,1fr))]">
           {tiles.map((tile) => {
             const shown = tile === selected ? image : tile.choices[0];
             return (
@@ -58,7 +57,7 @@ export const ImageSection = ({ choices }: { readonly choices: readonly LabeledCh
                 group={group}
                 label={tile.label}
                 detail={shown?.detail ?? 'No ISO image yet'}
-                icon={<OsLogo image={tile.logo} isIso={tile.id === 'iso'} className="size-7" />}
+                icon={<OsLogo image={tile.logo} isIso={tile.id === 'iso'} className="size-6" />}
                 isChecked={tile === selected}
                 onSelect={shown && (() => select(shown.name))}
               />
@@ -68,11 +67,11 @@ export const ImageSection = ({ choices }: { readonly choices: readonly LabeledCh
             group={group}
             label="Empty disk"
             detail="No system"
-            icon={<OsLogo image={null} className="size-7" />}
+            icon={<OsLogo image={null} className="size-6" />}
             isChecked={image === undefined}
             onSelect={() => select('')}
           />
-        </TileGroup>
+        </div>
         {image !== undefined && selected?.selectLabel && (
           <div className="grid items-start gap-3 sm:grid-cols-2">
             <SelectField
@@ -80,7 +79,6 @@ export const ImageSection = ({ choices }: { readonly choices: readonly LabeledCh
               size="normal"
               options={options}
               value={image.name}
-              hint={image.needsDownload && 'This image is downloaded and verified on first use.'}
               onValue={select}
             />
             {image.format === 'iso' && (
@@ -88,79 +86,41 @@ export const ImageSection = ({ choices }: { readonly choices: readonly LabeledCh
                 control={control}
                 name="secondIso"
                 label="Second CD drive"
-                hint="For example, the VirtIO drivers for Windows."
                 options={[{ value: '', label: 'Empty' }, ...options]}
               />
             )}
           </div>
         )}
-      </div>
-    </Panel>
+</Section>
   );
 };
 
 /** Chooses the vCPUs, the memory and the size of the system disk. A preset fills in the first two fields. */
 export const SizeSection = () => {
   const { control, watch, setValue } = useFormContext<VmDraft>();
-  const group = useId();
-  const [isCustom, setIsCustom] = useState(false);
   const [cpus, memoryMib, diskGib] = watch(['cpus', 'memoryMib', 'diskGib']);
   const capacity = { nodes: useNodes().data?.items ?? [], pools: useAllowedPools() };
   const matching = SIZE_PRESETS.find(
     (size) => size.cpus === Number(cpus) && size.memoryGib * 1024 === Number(memoryMib),
   );
-  const selected = isCustom ? undefined : matching;
+  const presets = SIZE_PRESETS.map(({ label, cpus, memoryGib }) => ({ value: label, label: `${label} (${cpus} vCPU, ${memoryGib} GiB)` }));
+  const select = (label: string): void => {
+    const preset = SIZE_PRESETS.find((size) => size.label === label);
+    if (preset === undefined) return;
+    setValue('cpus', String(preset.cpus));
+    setValue('memoryMib', String(preset.memoryGib * 1024));
+  };
   return (
-    <Panel title="Size">
-      <div className="flex flex-col gap-3">
-        <TileGroup label="Preset">
-          {SIZE_PRESETS.map((size) => (
-            <Tile
-              key={size.label}
-              group={group}
-              label={size.label}
-              detail={`${size.cpus} vCPU · ${size.memoryGib} GiB`}
-              isChecked={size === selected}
-              onSelect={() => {
-                setIsCustom(false);
-                setValue('cpus', String(size.cpus));
-                setValue('memoryMib', String(size.memoryGib * 1024));
-              }}
-            />
-          ))}
-          <Tile
-            group={group}
-            label="Custom"
-            detail="Enter values below"
-            isChecked={selected === undefined}
-            onSelect={() => setIsCustom(true)}
-          />
-        </TileGroup>
-        <div className="grid grid-cols-2 items-start gap-3 sm:grid-cols-3">
-          <SizeFields />
-          <FormText
-            control={control}
-            name="diskGib"
-            label="Disk (GiB)"
-            type="number"
-            min={0.001}
-            step="any"
-            placeholder="Image size"
-          />
-        </div>
-        <p role="status" className="text-xs text-warning empty:hidden">
-          {getOvercommitWarnings({ cpus, diskGib }, capacity).join(' ')}
-        </p>
-      </div>
-    </Panel>
+    <div className="grid grid-cols-2 items-start gap-x-3 gap-y-2 border-t border-line px-4 py-3 sm:grid-cols-4">
+      <SelectField label="Size" size="normal" options={matching ? presets : [{ value: '', label: 'Custom' }, ...presets]} value={matching?.label ?? ''} onValue={select} />
+      <SizeFields />
+      <FormText control={control} name="diskGib" label="Disk (GiB)" type="number" min={0.001} step="any" placeholder="Image size" />
+      <p role="status" className="col-span-full text-xs text-warning empty:hidden">
+        {getOvercommitWarnings({ cpus, diskGib }, capacity).join(' ')}
+      </p>
+    </div>
   );
 };
-
-const TileGroup = ({ label, children }: { readonly label: string; readonly children: ReactNode }) => (
-  <div role="radiogroup" aria-label={label} className="grid grid-cols-2 gap-2 sm:grid-cols-3">
-    {children}
-  </div>
-);
 
 type TileProps = {
   /** The name that the radio buttons of one group share. */
@@ -176,7 +136,7 @@ type TileProps = {
 const Tile = ({ group, label, detail, icon, isChecked, onSelect }: TileProps) => {
   const id = useId();
   return (
-    <label className="relative flex min-w-0 items-center gap-2.5 rounded-lg border border-line px-3 py-2.5 hover:bg-raised has-checked:border-accent has-checked:bg-accent-soft has-checked:ring-1 has-checked:ring-accent has-focus-visible:outline-2 has-focus-visible:outline-offset-2 has-focus-visible:outline-accent has-disabled:border-dashed has-disabled:bg-transparent has-disabled:text-faint">
+    <label className="relative flex min-w-0 items-center gap-2 rounded-lg border border-line px-2 py-1 hover:bg-raised has-checked:border-accent has-checked:bg-accent-soft has-checked:ring-1 has-checked:ring-accent has-focus-visible:outline-2 has-focus-visible:outline-offset-2 has-focus-visible:outline-accent has-disabled:border-dashed has-disabled:bg-transparent has-disabled:text-faint">
       <input
         type="radio"
         name={group}
@@ -189,7 +149,7 @@ const Tile = ({ group, label, detail, icon, isChecked, onSelect }: TileProps) =>
       />
       {icon}
       <span className="flex min-w-0 flex-col">
-        <span id={`${id}-label`} className="font-medium wrap-anywhere">
+        <span id={`${id}-label`} title={label} className="truncate font-medium">
           {label}
         </span>
         <span id={`${id}-detail`} className="truncate text-xs text-soft">

@@ -62,20 +62,20 @@ export const VM_STATE_DISPLAY: Readonly<Record<VmState, StateDisplay>> = {
     label: 'unknown',
     tone: 'warning',
     meaning:
-      'The VM may still be running. VMs keep running when the Quorate daemon on their node is stopped or unreachable.',
+      'The VM may still be running. VMs keep running when the Quorate daemon on their host is stopped or unreachable.',
   },
   missing: {
     label: 'missing',
     tone: 'critical',
     meaning:
-      'No node has this VM. It may have been deleted before a cluster restore. If the VM is on a host that is not listed as a node, add that node. Otherwise, delete the VM.',
+      'No host has this VM. It may have been deleted before a cluster restore. If its host is not listed, add that host. Otherwise, delete the VM.',
   },
 };
 
 /** Explains what happens to a VM that was running when its node stopped responding. */
 export const describeUnreachableVm = ({ ha, powerState }: Pick<Vm['spec'], 'ha' | 'powerState'>): string | undefined =>
   ha && powerState !== 'stopped'
-    ? 'As soon as the VM can no longer run on its host, it is restarted on another host, if the cluster has quorum and another host can run it.'
+    ? 'As soon as the VM can no longer run on its host, it is restarted on another host, if possible.'
     : VM_STATE_DISPLAY.unknown.meaning;
 
 /** Returns whether the VM is stopped, powered off or crashed. */
@@ -136,7 +136,7 @@ export const getBlockedReason = (vm: Vm, operation: VmOperation): string | null 
   // A VM can be powered off even while another job is running.
   if (vm.status.task !== null && operation !== 'stop')
     return `The VM is busy (${describeRunningJob(vm.status.task.kind).toLowerCase()}). Wait for the job to finish, or cancel it.`;
-  if (vm.status.state === 'missing') return operation === 'delete' ? null : 'No node has this VM.';
+  if (vm.status.state === 'missing') return operation === 'delete' ? null : 'No host has this VM.';
   if (vm.status.state === 'creating') return operation === 'delete' ? null : 'The VM has not been created yet.';
   const changesSpec = SPEC_OPERATIONS.includes(operation);
   const unmet = findUnmetSpec(vm.status);
@@ -147,19 +147,19 @@ export const getBlockedReason = (vm: Vm, operation: VmOperation): string | null 
   if (changesSpec ? vm.status.state === 'unknown' : isUnreported(vm))
     return operation === 'delete' || (operation === 'stop' && vm.spec.ha)
       ? null
-      : `Node ${vm.status.node} is not reporting the state of this VM.`;
+      : `Host ${vm.status.node} is not reporting the state of this VM.`;
   return STATE_CHECKS[operation]?.(vm) ?? null;
 };
 
 /** Says what an outage does to an HA VM in this pool. `isSelfFencing` comes from the status of a running VM. */
 export const describeFencing = (pool: Pool | undefined, isSelfFencing = false): string => {
   if (!pool?.spec.shared)
-    return "High availability requires a shared storage pool, so that another node can access the VM's disks.";
+    return "High availability requires a shared storage pool, so that another host can access the VM's disks.";
   if (POOL_TYPES[pool.spec.type].capabilities.fencing === 'blocklist' && !isSelfFencing)
     return 'The VM keeps running without quorum, as long as its host reaches Ceph.';
   const locks =
     pool.status.supportsLocks === false
-      ? ` File locking does not work between nodes on pool ${pool.metadata.name}.`
+      ? ` File locking does not work between hosts on pool ${pool.metadata.name}.`
       : '';
-  return `The VM is powered off if its host has no quorum for about 20 seconds (self-fencing).${locks}`;
+  return `The VM is powered off if its host has no quorum for about 20 seconds.${locks}`;
 };

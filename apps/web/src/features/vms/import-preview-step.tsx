@@ -59,7 +59,7 @@ const join = (details: readonly unknown[]): string => details.filter(Boolean).jo
 const Facts = ({ plan }: { readonly plan: VmImportPlan }) => {
   const facts = {
     Name: plan.name,
-    Node: plan.node,
+    Host: plan.node,
     'Storage pool': plan.pool,
     'High availability': plan.ha ? 'Enabled' : 'Disabled',
     Size: `${formatPlural(plan.cpus, 'vCPU')}, ${formatBytes(plan.memoryBytes)}`,

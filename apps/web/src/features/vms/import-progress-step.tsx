@@ -63,7 +63,7 @@ export const ImportProgressStep = ({ task, upload, onBack, onClose }: ProgressSt
       open
       sticky
       title="Import VM"
-      description={`Step 4 of 5. The disks are copied to node ${task.node}.`}
+      description={`Step 4 of 5. The disks are copied to ${task.node}.`}
       footer={footer}
       onClose={onClose}
     >

@@ -74,13 +74,13 @@ export const MigrateDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClo
         control={control}
         name="mibPerSecond"
         label="Bandwidth limit (MiB/s)"
-        placeholder="Node default"
+        placeholder="Default"
         inputMode="decimal"
       />
       <p className="text-soft">
         {staysOnSharedPool
-          ? "The VM's disks are on shared storage and do not need to be copied."
-          : "The VM's disks will be copied to the target node."}
+          ? "The disks stay in the shared pool."
+          : "The disks will be copied."}
       </p>
       {error && <FailureNotice failure={toApiFailure(error)} errorTitle="The VM cannot be migrated now" />}
       {plan && !error && <MigrationPlan vms={[plan]} />}

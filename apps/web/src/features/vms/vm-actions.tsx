@@ -25,7 +25,9 @@ import {
   RotateCcw,
   RotateCw,
   TextCursorInput,
+  Tags,
   Trash2,
+  Undo2,
 } from 'lucide-react';
 import { type ComponentProps, type ComponentType, useState } from 'react';
 import { ComputeFailure, JobNotice } from '../../components/compute-components';
@@ -37,23 +39,24 @@ import { ProjectScope, useIsMember, useProjects } from '../../lib/project-contex
 import type { MenuAction } from '../../ui/action-menu';
 import { CreateBackupDialog } from './backups/backup-dialogs';
 import { CloudInitDialog } from './cloud-init-dialog';
-import { getBlockedReason, isOff, type VmOperation } from './describe-vm';
+import { getBlockedReason, isOff } from './describe-vm';
 import { MigrateDialog } from './migrate-dialog';
 import { SaveImageDialog } from './save-image-dialog';
-import { CloneDialog, DeleteDialog, EditDialog, ResizeDiskDialog, SnapshotDialog } from './vm-dialogs';
+import { CloneDialog, DeleteDialog, ResizeDiskDialog, SnapshotDialog } from './vm-dialogs';
 import { MoveDialog, RenameDialog } from './vm-move-dialogs';
 import { PowerOffDialog, RebootDialog, ResetDialog, ShutdownDialog } from './vm-power-dialogs';
-import { AddNicDialog, HaDialog, SettingsDialog, SizeDialog } from './vm-value-dialogs';
+import { AddNicDialog, HaDialog, SettingsDialog, SizeDialog, VmLabelsDialog } from './vm-value-dialogs';
+import { VmRequestWarnings } from './vm-request-warnings';
 
 const DIALOGS = {
   shutdown: ShutdownDialog,
   reboot: RebootDialog,
   stop: PowerOffDialog,
   reset: ResetDialog,
-  edit: EditDialog,
   size: SizeDialog,
   memory: (props: ComponentProps<typeof SizeDialog>) => <SizeDialog {...props} focusesMemory />,
   ha: HaDialog,
+  labels: VmLabelsDialog,
   settings: SettingsDialog,
   addNic: AddNicDialog,
   resize: ResizeDiskDialog,
@@ -69,7 +72,7 @@ const DIALOGS = {
 } as const;
 
 type ConfirmedAction = keyof typeof DIALOGS;
-type ImmediateAction = 'start' | 'pause' | 'resume' | keyof typeof SETTING_CHANGES;
+type ImmediateAction = 'start' | 'pause' | 'resume' | keyof typeof UPDATES;
 type VmAction = ConfirmedAction | ImmediateAction;
 
 const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readonly icon: LucideIcon }>> = {
@@ -77,7 +80,8 @@ const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readon
   shutdown: { label: 'Shut down…', icon: Power },
   reboot: { label: 'Reboot…', icon: RotateCw },
   migrate: { label: 'Migrate…', icon: ArrowRightLeft },
-  edit: { label: 'Edit…', icon: Pencil },
+  labels: { label: 'Edit labels…', icon: Tags },
+  revert: { label: 'Revert', icon: Undo2 },
   size: { label: 'Change size…', icon: Pencil },
   memory: { label: 'Change memory…', icon: Pencil },
   ha: { label: 'Change high availability…', icon: Pencil },
@@ -95,33 +99,35 @@ const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readon
   resume: { label: 'Resume', icon: Play },
   reset: { label: 'Reset…', icon: RotateCcw },
   stop: { label: 'Power off…', icon: PowerOff },
-  protect: { label: 'Protect from deletion', icon: Lock },
-  unprotect: { label: 'Remove deletion protection', icon: LockOpen },
+  lock: { label: 'Protect from deletion', icon: Lock },
+  unlock: { label: 'Remove deletion protection', icon: LockOpen },
   endIsolation: { label: 'End isolation', icon: Plug },
   exemptFromHa: { label: 'Mark as needing no HA', icon: Pencil },
   exemptFromBackup: { label: 'Mark as needing no backup', icon: Pencil },
   delete: { label: 'Delete…', icon: Trash2 },
 };
 
-/** The actions that only change a setting. */
-const SETTING_CHANGES = {
-  protect: { deletionProtection: true },
-  unprotect: { deletionProtection: false },
-  endIsolation: { isolated: false },
-  exemptFromHa: { needsHa: false },
-  exemptFromBackup: { needsBackup: false },
+/** The actions that are one update of the VM. */
+const UPDATES = {
+  lock: { spec: { deletionProtection: true } },
+  unlock: { spec: { deletionProtection: false } },
+  endIsolation: { spec: { isolated: false } },
+  exemptFromHa: { spec: { needsHa: false } },
+  exemptFromBackup: { spec: { needsBackup: false } },
+  revert: { revert: true },
 } as const;
 
-const changesSetting = (action: VmAction): action is keyof typeof SETTING_CHANGES => action in SETTING_CHANGES;
+const isUpdate = (action: VmAction): action is keyof typeof UPDATES => action in UPDATES;
 const needsDialog = (action: VmAction): action is ConfirmedAction => action in DIALOGS;
 
 const EDITS = ['size', 'memory', 'ha', 'settings', 'addNic'] as const;
 const isEdit = (action: VmAction): action is (typeof EDITS)[number] => EDITS.some((edit) => edit === action);
 
-/** Returns the operation whose preconditions an action has. */
-const toOperation = (action: VmAction): VmOperation => {
-  if (changesSetting(action) || isEdit(action)) return 'edit';
-  return action === 'backUp' ? 'snapshot' : action;
+/** Returns why the VM's state does not allow an action, or null. */
+const getStateReason = (vm: Vm, action: VmAction): string | null => {
+  if (action === 'labels') return null;
+  if (isUpdate(action) || isEdit(action)) return getBlockedReason(vm, 'edit');
+  return getBlockedReason(vm, action === 'backUp' ? 'snapshot' : action);
 };
 
 /** The actions to offer by menu group. The first action is the one that changes the VM's current power state. */
@@ -131,8 +137,8 @@ const listOfferedActions = (vm: Vm): Readonly<Record<string, readonly VmAction[]
   return {
     Power: [power, 'reboot', ...(isPaused ? [] : (['pause'] as const)), 'reset', 'stop'],
     Copies: ['snapshot', 'backUp', 'clone', 'saveImage'],
-    Configuration: ['edit', 'resize', 'cloudInit'],
-    Manage: ['migrate', 'rename', 'move', vm.spec.deletionProtection ? 'unprotect' : 'protect', 'delete'],
+    Configuration: ['size', 'resize', 'labels', 'cloudInit'],
+    Manage: ['migrate', 'rename', 'move', vm.spec.deletionProtection ? 'unlock' : 'lock', 'delete'],
   };
 };
 
@@ -151,8 +157,8 @@ export const useVmActions = (vms: readonly Vm[]) => {
   const [backup, setBackup] = useState<{ readonly name: string; readonly jobId: string } | null>(null);
   const mutation = useComputeMutation({
     run: ({ action, name }: { action: ImmediateAction; name: string }, idempotency): Promise<unknown> =>
-      changesSetting(action)
-        ? api.vms.update.mutate({ name, spec: SETTING_CHANGES[action] }, idempotency)
+      isUpdate(action)
+        ? api.vms.update.mutate({ name, ...UPDATES[action] }, idempotency)
         : api.vms[action].mutate({ name }, idempotency),
   });
   const getAction = (vm: Vm, action: VmAction): MenuAction & { readonly isBusy: boolean } => ({
@@ -160,7 +166,7 @@ export const useVmActions = (vms: readonly Vm[]) => {
     disabledReason:
       disabledReasonFor(action === 'move' ? 'admin' : 'developer', vm.metadata.project) ??
       (action === 'move' && projectCount === 1 ? 'Create a second project first.' : null) ??
-      getBlockedReason(vm, toOperation(action)),
+      getStateReason(vm, action),
     isDanger: action === 'delete',
     isBusy:
       mutation.isPending && mutation.variables?.action === action && mutation.variables.name === vm.metadata.fullName,
@@ -201,10 +207,11 @@ export const useVmActions = (vms: readonly Vm[]) => {
       ),
     notices: (
       <>
+        <VmRequestWarnings names={vms.map(({ metadata }) => metadata.fullName)} />
         {backup && <JobNotice key={backup.jobId} jobId={backup.jobId} title={`Backing up ${backup.name}`} />}
         <ComputeFailure
           failure={mutation.failure}
-          errorTitle={`Failed to ${mutation.variables?.action.replace('endIsolation', 'end the isolation of')} VM ${mutation.variables?.name}`}
+          errorTitle={`Failed to ${mutation.variables && isUpdate(mutation.variables.action) ? 'update' : mutation.variables?.action} VM ${mutation.variables?.name}`}
         />
       </>
     ),

@@ -33,7 +33,7 @@ export const VmActivityPanel = ({ name }: { readonly name: string }) => {
     <Segmented label="Show" segments={FILTERS} value={only ?? ''} onChange={(value) => updateParams({ only: value })} />
   );
   return (
-    <Panel title="Activity" note="newest first" actions={filter} flush>
+    <Panel title="Activity" actions={filter} flush>
       {pages.some(({ isIncomplete }) => isIncomplete) && (
         <p role="status" className="border-b border-line px-4 py-2 text-xs text-soft">
           Some items may be missing, because only the newest part of a long log is searched.

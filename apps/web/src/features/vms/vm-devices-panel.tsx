@@ -34,7 +34,7 @@ export const VmDevicesPanel = ({ vm }: { readonly vm: Vm }) => {
   const props = { vm, onClose: () => setDialog(null) };
   const { node } = vm.status;
   const options = granted.filter(({ spec }) => spec.mappings.some((entry) => entry.node === node)).map(toNameOption);
-  const nodeReason = options.length === 0 ? `Node ${node} has no device for this project.` : null;
+  const nodeReason = options.length === 0 ? `Host ${node} has no device for this project.` : null;
   const addButton = (
     <Button
       size="small"

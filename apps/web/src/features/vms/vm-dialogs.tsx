@@ -3,26 +3,22 @@
 // The dialogs that confirm an action on one VM or ask for its options. Each dialog submits the request itself.
 
 import type { Vm } from '@quorate/core/api/vms';
-import { CloneVmInputSchema, ResizeVmInputSchema, UpdateVmInputSchema } from '@quorate/core/api/vms';
+import { CloneVmInputSchema, ResizeVmInputSchema } from '@quorate/core/api/vms';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { toFullName } from '@quorate/core/resources/names';
-import { toBytes, toSize } from '@quorate/core/resources/size';
 import { ComputeNameSchema } from '@quorate/core/vms/vm';
-import { Camera, Copy, HardDrive, Save, Trash2 } from 'lucide-react';
+import { Camera, Copy, HardDrive, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { z } from 'zod';
 import { vmPagePath } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { AdvancedOptions } from '../../components/form/advanced-options';
-import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
+import { FormCheckbox, FormText } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
-import { pickDirty, toNumber } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
-import { useComputeMutation, useIsoImages, usePools } from '../../lib/compute-queries';
+import { useComputeMutation } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
-import { findResource, toNameOption, toUpdateInput } from '../../lib/resources';
 import { CopyFields } from './copy-fields';
 import { isOff } from './describe-vm';
 import {
@@ -30,94 +26,9 @@ import {
   findUnusedName,
   GIB,
   gibToBytes,
-  MEMORY_MESSAGE,
-  MIB,
-  toNicDrafts,
-  toNicRequests,
-  toSettingDrafts,
-  toSettingRequests,
-  validateNics,
 } from './vm-draft';
-import { CpuWarning, HaField, NicFields, SizeFields } from './vm-fields';
-import { SettingFields } from './vm-setting-fields';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
-
-const toEditValues = (vm: Vm) => ({
-  cpus: String(vm.spec.cpus),
-  memoryMib: String(toBytes(vm.spec.memory) / MIB),
-  iso: vm.spec.iso ?? '',
-  nics: toNicDrafts(vm),
-  ha: vm.spec.ha,
-  ...toSettingDrafts(vm.spec),
-});
-
-const toSettings = ({ cpus, memoryMib, iso, nics, ha, ...settings }: ReturnType<typeof toEditValues>) => ({
-  cpus: toNumber(cpus),
-  memory: toSize(toNumber(memoryMib) * MIB),
-  iso: iso || null,
-  nics: toNicRequests(nics),
-  ha,
-  ...toSettingRequests(settings),
-});
-
-const EDIT_FIELDS = { memory: 'memoryMib' } as const;
-
-/** Edits a VM's vCPUs, memory, first CD drive, NICs and other settings. */
-export const EditDialog = ({ vm, onClose }: Props) => {
-  const api = useApi();
-  const [original] = useState(vm);
-  const { form, control, values } = useApiForm({
-    schema: UpdateVmInputSchema.shape.spec,
-    defaultValues: toEditValues(original),
-    toInput: toSettings,
-    fields: EDIT_FIELDS,
-    messages: { memoryMib: MEMORY_MESSAGE },
-  });
-  const isoOptions = useIsoImages().map(toNameOption);
-  const pool = findResource(usePools().data?.items, vm.status.disks[0]?.pool);
-  // Only the changed settings are sent, because another user may have changed the others in the meantime.
-  const changes = pickDirty(toSettings(values), form.formState.dirtyFields, EDIT_FIELDS);
-  const edit = useComputeMutation({
-    run: (spec: typeof changes, idempotency) => {
-      // Every job and every start changes the version, so it is required only where a whole list is replaced.
-      const replacesList = Object.values(spec).some(Array.isArray);
-      const input = replacesList ? toUpdateInput(original, { spec }) : { name: vm.metadata.fullName, spec };
-      return api.vms.update.mutate(input, idempotency);
-    },
-    onSuccess: onClose,
-  });
-  return (
-    <FormDialog
-      form={form}
-      title={`Edit ${vm.metadata.fullName}`}
-      description="If the VM is running, most changes to NICs and the CD take effect immediately, and most other changes at the next reboot."
-      verb="Save"
-      icon={Save}
-      disabledReason={Object.keys(changes).length === 0 ? 'There are no changes to save.' : validateNics(values.nics)}
-      mutation={edit}
-      errorTitle="Failed to update the VM"
-      onSubmit={() => edit.mutate(changes)}
-      onClose={onClose}
-    >
-      <div className="grid grid-cols-2 items-start gap-3 sm:grid-cols-3">
-        <SizeFields />
-        <FormSelect
-          control={control}
-          name="iso"
-          label="CD drive"
-          options={[{ value: '', label: 'Empty' }, ...isoOptions]}
-        />
-      </div>
-      <CpuWarning node={vm.status.node} />
-      <NicFields />
-      <HaField pool={pool} />
-      <AdvancedOptions>
-        <SettingFields />
-      </AdvancedOptions>
-    </FormDialog>
-  );
-};
 
 /** Clones a VM and then opens the page of the clone. */
 export const CloneDialog = ({ vm, onClose }: Props) => {
@@ -136,7 +47,7 @@ export const CloneDialog = ({ vm, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Clone ${name}`}
-      description="Creates a new VM with copies of this VM's disks and with new MAC and IP addresses. A running VM keeps running, and its memory is not copied."
+      description="The clone gets copies of the disks, and new MAC and IP addresses."
       verb="Clone"
       icon={Copy}
       mutation={clone}
@@ -210,7 +121,7 @@ export const ResizeDiskDialog = ({ vm, disk = 0, onClose }: Props & { readonly d
     <FormDialog
       form={form}
       title={`Resize disk ${disk} of ${vm.metadata.fullName}`}
-      description="Disks can be enlarged but not shrunk. The guest must extend its partition and file system. Cloud images do this automatically at boot."
+      description="A disk cannot be shrunk again. The guest must extend its file system, which cloud images do at boot."
       verb="Resize"
       icon={HardDrive}
       disabledReason={
@@ -252,11 +163,6 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Create a snapshot of ${vm.metadata.fullName}`}
-      description={
-        isOff(vm)
-          ? "The snapshot contains the VM's disks."
-          : "The snapshot contains the VM's disks, and the VM keeps running. Without memory, a revert leaves the VM stopped. Saving the memory temporarily requires free space for 2.5 times the VM's memory plus 64 MiB."
-      }
       verb="Create"
       icon={Camera}
       mutation={create}
@@ -269,6 +175,7 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
       {!isOff(vm) && !vm.spec.devices && (
         <FormCheckbox control={control} name="memory">
           Include the memory
+<span className="block text-xs text-soft">A revert then resumes the VM. Saving needs free space for 2.5 times the memory.</span>
         </FormCheckbox>
       )}
     </FormDialog>

@@ -42,26 +42,12 @@ const DISK_COLUMNS: readonly Column<ListedDisk>[] = [
   { header: 'Disk', cell: ({ slot }) => <span className="whitespace-nowrap">Disk {slot}</span> },
   { header: 'Size', cell: ({ sizeBytes }) => <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span> },
   { header: 'State', cell: describeDiskState },
-  {
-    header: 'Device',
-    cell: ({ bus, serial }) => (
-      <>
-        {DISK_BUSES[bus].label}
-        <span className="block font-mono text-xs whitespace-nowrap text-soft">{serial}</span>
-      </>
-    ),
-  },
+  { header: 'Bus', cell: ({ bus }) => DISK_BUSES[bus].label },
+  { header: 'Serial number', truncate: 'narrow', cell: ({ serial }) => serial },
   { header: 'Limits', cell: (disk) => describeDiskLimits(disk) ?? NONE },
-  {
-    header: 'Pool',
-    cell: ({ pool, volume }) => (
-      <>
-        <ClusterLink href={`/storage?name=${pool}`}>{pool}</ClusterLink>
-        <span className="block font-mono text-xs whitespace-nowrap text-soft">{volume}</span>
-      </>
-    ),
-  },
-  { header: 'Image', cell: ({ image }) => image ?? NONE },
+  { header: 'Pool', cell: ({ pool }) => <ClusterLink href={`/storage?name=${pool}`}>{pool}</ClusterLink> },
+  { header: 'Volume', truncate: 'narrow', cell: ({ volume }) => volume },
+  { header: 'Image', truncate: 'narrow', cell: ({ image }) => image ?? NONE },
 ];
 
 /** Lists the attached and the unused disks. */

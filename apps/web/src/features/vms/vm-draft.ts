@@ -364,7 +364,7 @@ export const getOvercommitWarnings = (
   return [
     maxCpus > 0 &&
       Number(cpus) > maxCpus &&
-      `No node has more than ${formatPlural(maxCpus, 'CPU')}. A VM runs more slowly if its vCPU count exceeds the CPU count of its node.`,
+      `No host has more than ${formatPlural(maxCpus, 'CPU')}, so the VM would run more slowly.`,
     maxFreeBytes > 0 &&
       Number(diskGib) * 2 ** 30 > maxFreeBytes &&
       `No storage pool has more than ${formatBytes(maxFreeBytes)} free. Disks are thin-provisioned, and the VM is paused if its pool becomes full.`,

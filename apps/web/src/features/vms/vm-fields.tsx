@@ -6,11 +6,9 @@
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Network } from '@quorate/core/api/networks';
 import type { Node } from '@quorate/core/api/nodes';
-import type { Pool } from '@quorate/core/api/pools';
 import { MAX_NICS, NicModelSchema } from '@quorate/core/vms/vm';
 import { Plus, X } from 'lucide-react';
 import { useFieldArray, useFormContext } from 'react-hook-form';
-import { DocumentLink } from '../../components/document-link';
 import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
 import { useToFullName } from '../../components/project-components';
 import { useAllowedPools, useNetworks, useNodes } from '../../lib/compute-queries';
@@ -20,13 +18,14 @@ import { findResource, getFullName } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { InitialFocus } from '../../ui/dialog';
 import { IconButton } from '../../ui/icon-button';
-import { describeFencing } from './describe-vm';
 import { hasValidAllowedAddresses, NEW_NIC, parseForwards, type VmDraft } from './vm-draft';
 
 const NIC_MODELS = NicModelSchema.options.map((value) => ({ value, label: value }));
 
 /** Gives access to the enclosing form, which must have these fields of a `VmDraft`. */
 const useVmForm = <Keys extends keyof VmDraft>() => useFormContext<Pick<VmDraft, Keys>>();
+
+export const NO_HOST_REASON = 'No host is ready to run VMs.';
 
 /** Returns whether a node is ready and has QEMU installed. */
 export const canRunVms = ({ status: { state, qemuVersion } }: Node): boolean =>
@@ -52,7 +51,7 @@ export const CpuWarning = ({ node }: { readonly node: string }) => {
   return (
     <p role="status" className="text-xs text-warning empty:hidden">
       {isExceeded &&
-        `Node ${node} has only ${formatPlural(nodeCpus, 'CPU')}. With more vCPUs, the VM runs more slowly and may fail to boot.`}
+        `${node} has only ${formatPlural(nodeCpus, 'CPU')}. With more vCPUs, the VM runs more slowly and may fail to boot.`}
     </p>
   );
 };
@@ -79,8 +78,8 @@ export const PlacementFields = ({ from, defaultPoolLabel }: PlacementProps) => {
         <FormSelect
           control={control}
           name="node"
-          label="Node"
-          options={[{ value: '', label: 'Automatic (most free capacity)' }, ...nodeOptions]}
+          label="Host"
+          options={[{ value: '', label: 'Automatic' }, ...nodeOptions]}
         />
       )}
       <FormSelect
@@ -99,30 +98,14 @@ export const PlacementFields = ({ from, defaultPoolLabel }: PlacementProps) => {
   );
 };
 
-/** The high availability checkbox. `pool` is the storage pool that holds, or will hold, the VM's disks. */
-export const HaField = ({ pool }: { readonly pool: Pool | undefined }) => {
-  const { control, watch } = useVmForm<'ha'>();
-  return (
-    <FormCheckbox control={control} name="ha">
-      High availability (HA): restart the VM on another node if its node fails
-      {(watch('ha') || !pool?.spec.shared) && (
-        <span className="block text-xs text-soft">
-          {describeFencing(pool)} <DocumentLink to="guides/vm-high-availability">Learn more</DocumentLink>
-        </span>
-      )}
-    </FormCheckbox>
-  );
-};
-
 /** An editable list of NICs, each with a network, port forwarding rules, a model and the options of a bridge. */
-export const NicFields = () => {
-  const { control, setValue, watch } = useVmForm<'nics'>();
+export const NicFields = ({ omitsFirstNetwork = false }: { readonly omitsFirstNetwork?: boolean }) => {
+  const { control, watch } = useVmForm<'nics'>();
   const { fields, append, remove } = useFieldArray({ control, name: 'nics' });
   const defaultNetwork = useToFullName()(NEW_NIC.network);
   const current = watch('nics');
   const nics = fields.map((field, index) => ({ ...field, ...current[index] }));
   const networks = useNetworks().data?.items ?? [];
-  const isOverlay = (network: string): boolean => findResource(networks, network)?.spec.type !== 'bridge';
   return (
     <>
       {nics.map((nic, index) => (
@@ -132,25 +115,7 @@ export const NicFields = () => {
         >
           <legend className="px-1 text-xs font-medium text-soft">NIC {index + 1}</legend>
           <div className="grid min-w-0 flex-1 items-start gap-3 sm:grid-cols-2">
-            <FormSelect
-              control={control}
-              name={`nics.${index}.network`}
-              label="Network"
-              options={[...new Set([...networks.map(getFullName), nic.network])].map((name) => ({
-                value: name,
-                label: name,
-              }))}
-              onValue={(network) => {
-                for (const field of ['vlan', isOverlay(network) ? 'rateLimitMbps' : 'forwards'] as const)
-                  setValue(`nics.${index}.${field}`, '', { shouldDirty: true });
-                setValue(`nics.${index}.address`, '');
-                setValue(`nics.${index}.allowedAddresses`, '', { shouldDirty: true });
-                if (!isOverlay(network)) return;
-                // An overlay network always applies both filters, so the request must not change them.
-                for (const field of ['securityGroups', 'antiSpoofing'] as const)
-                  setValue(`nics.${index}.${field}`, nic.existing?.[field] ?? false, { shouldDirty: true });
-              }}
-            />
+{!(omitsFirstNetwork && index === 0) && <NetworkField index={index} />}
             <FormSelect
               control={control}
               name={`nics.${index}.model`}
@@ -159,7 +124,7 @@ export const NicFields = () => {
             />
             {nics.length > 1 && <DefaultRouteField index={index} />}
             {!nic.existing && <AddressFields index={index} network={findResource(networks, nic.network)} />}
-            {isOverlay(nic.network) ? <ForwardsField index={index} /> : <BridgeFields index={index} />}
+            {isOverlay(networks, nic.network) ? <ForwardsField index={index} /> : <BridgeFields index={index} />}
             {assignsAddresses(findResource(networks, nic.network)) && <AllowedAddressesField index={index} />}
           </div>
           <span className="pt-6.5">
@@ -181,6 +146,37 @@ export const NicFields = () => {
   );
 };
 
+const isOverlay = (networks: readonly Network[], name: string): boolean => findResource(networks, name)?.spec.type !== 'bridge';
+
+/** Selects the network of one NIC, and clears the NIC's values that do not apply to the new network. */
+export const NetworkField = ({ index }: { readonly index: number }) => {
+  const { control, setValue, watch } = useVmForm<'nics'>();
+  const networks = useNetworks().data?.items ?? [];
+  const nic = watch('nics')[index];
+  if (nic === undefined) return null;
+  return (
+            <FormSelect
+              control={control}
+              name={`nics.${index}.network`}
+              label="Network"
+              options={[...new Set([...networks.map(getFullName), nic.network])].map((name) => ({
+                value: name,
+                label: name,
+              }))}
+              onValue={(network) => {
+                for (const field of ['vlan', isOverlay(networks, network) ? 'rateLimitMbps' : 'forwards'] as const)
+                  setValue(`nics.${index}.${field}`, '', { shouldDirty: true });
+                setValue(`nics.${index}.address`, '');
+                setValue(`nics.${index}.allowedAddresses`, '', { shouldDirty: true });
+                if (!isOverlay(networks, network)) return;
+                // An overlay network always applies both filters, so the request must not change them.
+                for (const field of ['securityGroups', 'antiSpoofing'] as const)
+                  setValue(`nics.${index}.${field}`, nic.existing?.[field] ?? false, { shouldDirty: true });
+              }}
+            />
+);
+};
+
 /** On a bridge without a subnet, an external DHCP server assigns the addresses. */
 const assignsAddresses = (network: Network | undefined): boolean =>
   network?.spec.type !== 'bridge' || network.spec.cidr !== undefined;
@@ -197,8 +193,7 @@ const AllowedAddressesField = ({ index }: { readonly index: number }) => {
         label="Allowed addresses"
         mono
         autoComplete="off"
-        placeholder="None"
-        hint="Other addresses that the guest may use, such as a floating IP or the subnets behind a router."
+placeholder="Floating IPs or routed subnets"
         externalError={
           isValid
             ? null
@@ -261,10 +256,10 @@ const ForwardsField = ({ index }: { readonly index: number }) => {
         label="Port forwarding"
         mono
         autoComplete="off"
-        hint="2222:22 forwards port 2222 on the node to port 22 on the VM. Add +preserve or +proxy-protocol to pass on the client's address."
+        placeholder="HOST_PORT:VM_PORT"
         externalError={
           parseForwards(watch(name) ?? '') === null
-            ? 'Enter NODE_PORT:VM_PORT pairs separated by commas, such as 2222:22, 5353:53/udp.'
+            ? 'Enter HOST_PORT:VM_PORT pairs, such as 2222:22, 5353:53/udp, 80:80+preserve or 443:443+proxy-protocol.'
             : null
         }
       />

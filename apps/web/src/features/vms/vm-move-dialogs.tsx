@@ -95,7 +95,7 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
   const projects = (useProjects().data?.items ?? []).map(({ metadata }) => metadata.name);
   // A locked VM may also keep its project.
   const options = projects.filter((name) => name !== vm.metadata.project).map((name) => ({ value: name, label: name }));
-  const description = `The members of project ${vm.metadata.project} lose access to the VM. The VM keeps its ID, disks and node.`;
+  const description = `The members of project ${vm.metadata.project} lose access to the VM. The VM keeps its ID, disks and host.`;
   const move = useComputeMutation({
     run: (input: MoveVmInput, idempotency) => api.vms.move.mutate(input, idempotency),
     onSuccess: (change, { name }) => {

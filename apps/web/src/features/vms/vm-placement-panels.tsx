@@ -6,7 +6,7 @@ import { listPlacementRules, mergePlacementRules } from '@quorate/core/vms/place
 import { useQuery } from '@tanstack/react-query';
 import { Pencil, Save } from 'lucide-react';
 import { useState } from 'react';
-import { DocumentLink } from '../../components/document-link';
+import { Help } from '../../components/help';
 import { FormText, FormTextArea } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { toList, toOptional } from '../../components/form/form-rules';
@@ -38,20 +38,15 @@ export const VmPlacementPanels = ({ vm }: { readonly vm: Vm }) => {
   const disabledReason = usePageContext().disabledReasonFor('developer') ?? getBlockedReason(vm, 'edit');
   const [editedVm, setEditedVm] = useState<Vm | null>(null);
   const actions = (
-    <>
-      <DocumentLink to="guides/vm-migration#vm-placement" className="text-xs text-soft underline underline-offset-4">
-        How to set rules
-      </DocumentLink>
       <Button size="small" icon={Pencil} disabledReason={disabledReason} onClick={() => setEditedVm(vm)}>
         Edit rules…
-      </Button>
-    </>
+</Button>
   );
   return (
     <>
-      <Panel title="Placement rules" actions={actions}>
+      <Panel title="Placement rules" note={<Help topic="placement" to="guides/vm-migration#vm-placement" />} actions={actions}>
         {rules.length === 0 ? (
-          <p className="text-soft">This VM has no node selectors or anti-affinity rules.</p>
+          <p className="text-soft">None</p>
         ) : (
           <dl className="flex flex-wrap gap-x-8 gap-y-4 wrap-anywhere">
             {rules.map(([kind, rule]) => (
@@ -63,9 +58,9 @@ export const VmPlacementPanels = ({ vm }: { readonly vm: Vm }) => {
         )}
       </Panel>
       {editedVm && <RulesDialog vm={editedVm} onClose={() => setEditedVm(null)} />}
-      <Panel title="Nodes" note="The scheduler evaluates the cluster as it is now. Rank 1 is the best node." flush>
+      <Panel title="Hosts" note={<Help topic="the ranks" text="Where the VM could run now. Rank 1 is the best host." />} flush>
         <ListState query={query} subject="The placement" isEmpty={nodes.length === 0}>
-          <DataTable label="Placement by node" rows={nodes} getRowId={({ node }) => node} columns={VERDICT_COLUMNS} />
+          <DataTable label="Placement by host" rows={nodes} getRowId={({ node }) => node} columns={VERDICT_COLUMNS} />
         </ListState>
       </Panel>
     </>
@@ -77,7 +72,7 @@ const VerdictCell = ({ verdict, rank }: NodeVerdict) => {
   return (
     <>
       <StatusLabel tone={isNoLongerSuitable ? 'warning' : VERDICT_TONES[verdict]}>{verdict}</StatusLabel>
-      {rank !== null && <span className="block text-xs text-soft">rank {rank}</span>}
+      {rank !== null && <span className="ml-2 text-xs whitespace-nowrap text-soft">rank {rank}</span>}
       {isNoLongerSuitable && <span className="block text-xs text-soft">The VM could not start here now.</span>}
     </>
   );
@@ -85,7 +80,7 @@ const VerdictCell = ({ verdict, rank }: NodeVerdict) => {
 
 const VERDICT_COLUMNS: readonly Column<NodeVerdict>[] = [
   {
-    header: 'Node',
+    header: 'Host',
     cell: ({ node }) => (
       <span className="whitespace-nowrap">
         <HostLink name={node} />
@@ -131,7 +126,7 @@ const RulesDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () =>
     <FormDialog
       form={form}
       title={`Edit the placement rules of ${vm.metadata.fullName}`}
-      description="Enter one label selector per line. The VM is not migrated. The rules apply to its next migration or failover."
+      description="Enter one label selector per line. The rules apply to the next migration or failover."
       verb="Save"
       icon={Save}
       disabledReason={form.formState.isDirty ? null : 'There are no changes to save.'}
@@ -158,7 +153,7 @@ const RulesDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () =>
         name="spread"
         label="Keep apart from these VMs"
         autoComplete="off"
-        hint="Separate names with commas."
+        placeholder="web-1, web-2"
       />
     </FormDialog>
   );

@@ -40,7 +40,7 @@ export const ShutdownDialog = ({ vm, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Shut down ${name}?`}
-      description="The guest receives an ACPI shutdown request. By default, the VM keeps running if the guest does not shut down before the timeout."
+      description="If the guest does not shut down in time, the VM keeps running."
       verb="Shut down"
       icon={Power}
       isDanger={values.force}
@@ -75,7 +75,7 @@ export const RebootDialog = ({ vm, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Reboot ${name}?`}
-      description="The VM shuts down gracefully and starts again with any pending changes applied. If the guest does not shut down before the timeout, the VM keeps running."
+      description="Pending changes are applied. If the guest does not shut down in time, the VM keeps running."
       verb="Reboot"
       icon={RotateCw}
       mutation={reboot}

@@ -30,14 +30,15 @@ import { VmPolicyNote } from './backups/backup-coverage-panel';
 import { VerificationMark } from './backups/backup-table';
 import { describeFencing } from './describe-vm';
 import type { VmPanelProps } from './vm-values';
+import { Help } from '../../components/help';
 
 export const VmProtectionPanel = (props: VmPanelProps) => (
   <Panel title="Protection">
     <dl className="flex flex-col gap-3">
-      <Fact name="High availability (HA)">
+      <Fact name="High availability">
         <Failover {...props} />
       </Fact>
-      <Fact name="Last backup">
+      <Fact name="Backup">
         <Backups {...props} />
       </Fact>
       <Fact name="Security groups">
@@ -55,8 +56,8 @@ type VerdictProps = {
 };
 
 const Verdict = ({ tone, label, fix, children }: VerdictProps) => (
-  <div className="flex items-start justify-between gap-3">
-    <div className="min-w-0">
+  <div className="flex flex-wrap items-start justify-between gap-x-3">
+    <div className="min-w-0 flex-1 basis-40">
       <StatusLabel tone={tone}>{label}</StatusLabel>
       <div className="text-xs text-soft wrap-anywhere">{children}</div>
     </div>
@@ -72,7 +73,7 @@ const FixButton = ({ action, children }: { readonly action: MenuAction; readonly
 
 /** Adds the action that accepts a gap instead of fixing it. */
 const Fixes = ({ fix, exempt }: { readonly fix: ReactNode; readonly exempt: MenuAction | false }) => (
-  <span className="flex flex-col items-end gap-1">
+  <span className="flex items-center gap-1">
     {fix}
     {exempt && (
       <Button
@@ -107,10 +108,16 @@ const Failover = ({ vm, actions }: VmPanelProps) => {
   const haAction = actions.getAction(vm, 'ha');
   if (vm.spec.ha) {
     const pool = findResource(pools, vm.status.disks[0]?.pool);
+    const controls = (
+      <span className="flex items-center gap-1">
+        <Help topic="high availability" text={pool && describeFencing(pool, vm.status.isSelfFencing)} to="guides/vm-high-availability" />
+        <FixButton action={haAction}>Disable HA…</FixButton>
+      </span>
+    );
     return (
       <>
-        <HaOutcome vm={vm} host={host} disable={<FixButton action={haAction}>Disable HA…</FixButton>} />
-        {pool && <p className="pt-1 text-xs text-soft">{describeFencing(pool, vm.status.isSelfFencing)}</p>}
+        <HaOutcome vm={vm} host={host} disable={controls} />
+        {pool?.status.supportsLocks === false && <WarningText>File locking does not work between hosts on pool {pool.metadata.name}.</WarningText>}
       </>
     );
   }
@@ -126,11 +133,10 @@ const Failover = ({ vm, actions }: VmPanelProps) => {
   return (
     <Verdict
       tone="neutral"
-      label={vm.spec.needsHa === false ? 'Not needed' : 'Disabled'}
+      label={vm.spec.needsHa === false ? 'Not needed' : 'Off'}
       fix={<Fixes fix={fix} exempt={vm.spec.needsHa !== false && actions.getAction(vm, 'exemptFromHa')} />}
     >
-      If {vm.status.node} fails, the VM stays down until that host is back.
-      {localPool && ` HA requires a shared pool, and pool ${localPool} is not shared.`}
+Stays down if {vm.status.node} fails.{localPool && ` Pool ${localPool} is not shared.`}
     </Verdict>
   );
 };
@@ -147,7 +153,7 @@ const NoRestart = ({ status, stranded, disable }: NoRestartProps) => {
   let label = 'At risk if its host fails';
   let condition = `If ${status.node} fails`;
   if (status.isStale) {
-    label = 'Enabled, but cannot restart';
+    label = 'On, but cannot restart';
     condition = `While ${status.node} is down`;
   } else if (isQuorum && quorumFix.downHost !== undefined) {
     label = 'At risk if another host fails';
@@ -158,7 +164,7 @@ const NoRestart = ({ status, stranded, disable }: NoRestartProps) => {
       tone={status.isStale ? 'warning' : 'neutral'}
       label={label}
       fix={
-        <span className="flex flex-col items-end gap-1">
+        <span className="flex items-center gap-1">
           <FixLink href={fix.href}>{fix.label}</FixLink>
           {disable}
         </span>
@@ -180,25 +186,25 @@ const HaOutcome = ({ vm: { metadata, spec, status }, host, disable }: HaOutcomeP
   if (stranded !== undefined) return <NoRestart status={status} stranded={stranded} disable={disable} />;
   if (status.isStale && restart !== undefined)
     return (
-      <Verdict tone="warning" label="Enabled, failing over" fix={disable}>
+      <Verdict tone="warning" label="On, failing over" fix={disable}>
         {status.node} is not responding. The VM is about to restart on {restart.on ?? 'another host'}.
       </Verdict>
     );
   if (!isMember && quorum.hasQuorum && quorum.toleranceNow === 0 && spec.powerState !== 'stopped')
     return (
-      <Verdict tone="warning" label="Enabled, but quorum is at risk" fix={disable}>
-        If one more voter fails, the cluster loses its quorum, and the VM{' '}
+      <Verdict tone="warning" label="On, but quorum is at risk" fix={disable}>
+        If one more host fails, the cluster loses its quorum, and the VM{' '}
         {status.isSelfFencing ? 'is powered off' : 'cannot fail over'} until quorum returns.
       </Verdict>
     );
   const unconfirmed =
     spec.powerState === 'stopped'
       ? 'HA restarts only a VM that should be running.'
-      : `If ${status.node} fails, the VM restarts if the cluster keeps its quorum and another host can run it.`;
+      : `Restarts on another host, if possible, when ${status.node} fails.`;
   const isUp = !status.isStale && (status.state === 'running' || status.state === 'migrating');
   return (
-    <Verdict tone={restart && isUp ? 'ok' : 'info'} label="Enabled" fix={disable}>
-      {restart ? `If ${status.node} fails, the VM restarts on ${restart.on ?? 'another host'}.` : unconfirmed}
+    <Verdict tone={restart && isUp ? 'ok' : 'info'} label="On" fix={disable}>
+      {restart ? `Restarts on ${restart.on ?? 'another host'} if ${status.node} fails.` : unconfirmed}
     </Verdict>
   );
 };
@@ -213,26 +219,21 @@ const Backups = ({ vm, actions }: VmPanelProps) => {
   if (coverage === undefined) return <Unknown isError={!query.isPending} />;
   const { gap } = coverage;
   const isNeeded = vm.spec.needsBackup !== false;
-  const fix =
-    gap !== null && gap !== 'unverified' ? (
-      <FixButton action={actions.getAction(vm, 'backUp')}>Back up…</FixButton>
-    ) : (
-      <FixLink href={vmPagePath(name, 'backups')}>{gap === null ? 'Show backups' : 'Verify a backup'}</FixLink>
-    );
+  const fix = gap === 'unverified' && <FixLink href={vmPagePath(name, 'backups')}>Verify a backup</FixLink>;
   return (
     <Verdict
       tone={gap === null ? 'ok' : 'neutral'}
       label={gap === null ? 'Verified' : capitalizeSentence(isNeeded ? BACKUP_GAPS[gap] : 'not needed')}
       fix={<Fixes fix={fix} exempt={gap !== null && isNeeded && actions.getAction(vm, 'exemptFromBackup')} />}
     >
-      {gap === 'same-location' && <p className="pb-1">{SAME_LOCATION_ADVICE}</p>}
+      {gap === 'same-location' && <p>{SAME_LOCATION_ADVICE}</p>}
       {verified && (
-        <p className="pb-1">
-          Latest verified backup: <RelativeTime at={verified.takenAt} />
+        <p>
+          Verified backup: <RelativeTime at={verified.takenAt} />
         </p>
       )}
       {latest && latest !== verified && (
-        <p className="pb-1">
+        <p>
           Latest backup: <RelativeTime at={latest.takenAt} /> <VerificationMark backup={latest} />
         </p>
       )}
@@ -250,7 +251,7 @@ const SecurityGroups = ({ vmName }: { readonly vmName: string }) => {
   if (matches.length === 0)
     return (
       <Verdict tone="neutral" label="None" fix={<FixLink href="/networks?tab=security-groups">Choose a group</FixLink>}>
-        The VM accepts all traffic from its networks. A group selects VMs by their labels.
+        Accepts all traffic from its networks.
       </Verdict>
     );
   const warnings = new Set(matches.flatMap(({ warning }) => warning ?? []));

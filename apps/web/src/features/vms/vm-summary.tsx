@@ -1,26 +1,25 @@
 'use client';
 
 import type { Vm } from '@quorate/core/api/vms';
+import { formatForward } from '@quorate/core/vms/forward';
 import { listNicAddresses } from '@quorate/core/vms/guest-addresses';
 import { describeMigration, describeRelay } from '@quorate/core/vms/migration-report';
-import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
-import { Pencil } from 'lucide-react';
 import type { ReactNode } from 'react';
-import { Code, LINK_CLASSES, vmPagePath } from '../../components/compute-components';
-import { HostLink } from '../../components/host-link';
+import { LINK_CLASSES, vmPagePath } from '../../components/compute-components';
+import { Help } from '../../components/help';
+import { loadBalancerPath } from '../../components/network-display';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime } from '../../components/time-text';
+import { useLoadBalancers } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
-import { useIsMember } from '../../lib/project-context';
-import { Button } from '../../ui/button';
+import { CopyButton } from '../../ui/copy-button';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { GuestCredentials } from './console-panel';
 import type { CreatedVm } from './create-vm-page';
-import { VmMetadataPanel } from './vm-metadata-panel';
-import { VmNetworkPanel } from './vm-network-panel';
+import { VmLabels } from './vm-labels';
 import { VmProtectionPanel } from './vm-protection-panel';
-import { EditableFact, PendingValue, SizeFacts, Uptime, type VmPanelProps } from './vm-values';
+import { EditableFact, SizeFacts, Uptime, type VmPanelProps } from './vm-values';
 
 type VmSummaryProps = VmPanelProps & {
   /** The credentials of a VM that was just created. */
@@ -28,139 +27,122 @@ type VmSummaryProps = VmPanelProps & {
   readonly charts: ReactNode;
 };
 
-/** The Summary tab of a VM. Details that only troubleshooting needs are collapsed at the end. */
+/** The Summary tab of a VM. */
 export const VmSummary = ({ signIn, charts, ...props }: VmSummaryProps) => (
   <>
-    <div className="grid grid-cols-1 gap-4 lg:grid-cols-2 xl:grid-cols-[3fr_2fr]">
+    <div className="grid grid-cols-1 gap-3 lg:grid-cols-[3fr_2fr]">
       <Panel title="Overview" flush>
         {signIn && <GuestCredentials {...signIn} />}
-        <OverviewFacts {...props} />
+        <dl className="grid grid-flow-dense grid-cols-2 gap-x-4 gap-y-3 px-4 py-3 wrap-anywhere sm:grid-cols-4">
+          <OverviewFacts {...props} />
+          <NetworkFacts vm={props.vm} />
+          <MetadataFacts {...props} />
+        </dl>
       </Panel>
       <VmProtectionPanel {...props} />
     </div>
     {charts}
-    <div className="grid grid-cols-1 gap-4 lg:grid-cols-2">
-      <VmNetworkPanel vm={props.vm} />
-      <VmMetadataPanel vm={props.vm} />
-    </div>
-    <SettingsPanel {...props} />
-    <Details vm={props.vm} />
   </>
 );
 
 const OverviewFacts = ({ vm, actions }: VmPanelProps) => {
   const { metadata, spec, status } = vm;
-  const isMember = useIsMember();
   return (
-    <dl className="grid grid-cols-2 gap-4 p-4 sm:grid-cols-3">
-      <Fact name="IP addresses" wide>
-        {status.nics.length === 0 && 'None (no NICs)'}
-        {status.nics.map(({ mac, network, ...nic }) => (
-          <span key={mac} className="block wrap-anywhere">
-            {listNicAddresses(nic).join(', ') || 'External DHCP'} <span className="text-soft">({network})</span>
-          </span>
-        ))}
-      </Fact>
-      <Fact name="Host">
-        <HostLink name={status.node} />
-      </Fact>
+    <>
       <SizeFacts vm={vm} actions={actions} />
       <Fact name="Disks">
         {status.disks.map((disk) => (
-          <span key={disk.volume} className="block pb-1">
-            <PageLink href={vmPagePath(metadata.fullName, 'hardware')} className={LINK_CLASSES}>
-              {formatBytes(disk.sizeBytes)}
-            </PageLink>{' '}
-            <span className="text-soft">on {disk.pool}</span>
-          </span>
+          <PageLink key={disk.volume} href={vmPagePath(metadata.fullName, 'hardware')} className="-my-0.5 block py-0.5 hover:underline not-first:mt-0.5">
+            {formatBytes(disk.sizeBytes)} <span className="text-soft">on {disk.pool}</span>
+          </PageLink>
         ))}
       </Fact>
-      <EditableFact name="Name" label="Rename the VM" action={actions.getAction(vm, 'rename')}>
-        {metadata.name}
-      </EditableFact>
-      {isMember ? (
-        <Fact name="Project">{metadata.project}</Fact>
-      ) : (
-        <EditableFact name="Project" label="Move the VM to another project" action={actions.getAction(vm, 'move')}>
-          {metadata.project}
-        </EditableFact>
-      )}
-      <Fact name="Image">
-        <span className="wrap-anywhere">{status.disks[0]?.image ?? status.bootIso ?? spec.iso ?? 'None'}</span>
-      </Fact>
+      <Fact name="Image">{status.disks[0]?.image ?? status.bootIso ?? spec.iso ?? 'None'}</Fact>
       <Fact name="Uptime">
-        <Uptime vm={vm} />
-        <span className="block text-xs text-soft">since start, resume or migration</span>
+        <span title="Since the VM was last started, resumed or migrated">
+          <Uptime vm={vm} />
+        </span>
       </Fact>
+      <Fact name="Guest agent">{status.hasGuestAgent ? 'Connected' : 'Not connected'}</Fact>
+      <Fact name="Project">{metadata.project}</Fact>
       <Fact name="Created">
         {metadata.createdAt && <RelativeTime at={metadata.createdAt} />}{' '}
         <span className="text-soft">by {metadata.createdBy}</span>
       </Fact>
-      <Fact name="Guest agent">{status.hasGuestAgent ? 'Connected' : 'Not connected'}</Fact>
-      {status.lastMigration && (
-        <Fact name="Last migration" wide>
-          <RelativeTime at={status.lastMigration.finishedAt} />: {describeMigration(status.lastMigration)}
-          {status.lastMigration.relayReason && (
-            <span className="block text-xs text-soft wrap-anywhere">
-              {describeRelay(status.lastMigration.relayReason)}
-            </span>
-          )}
-        </Fact>
-      )}
-    </dl>
+    </>
   );
 };
 
-const formatSetting = (value: unknown): string => formatVmSetting(value).replaceAll(',', ', ');
-
-const SettingsPanel = ({ vm, actions }: VmPanelProps) => {
-  const settings = getVmSettings(vm.spec);
-  const running = vm.status.running && getVmSettings(vm.status.running);
-  const { label, disabledReason = null, onSelect } = actions.getAction(vm, 'settings');
-  const editButton = (
-    <Button size="small" icon={Pencil} disabledReason={disabledReason} onClick={onSelect}>
-      {label}
-    </Button>
+/** Omits the kinds of value that the VM does not have. */
+const NetworkFacts = ({ vm: { metadata, status } }: { readonly vm: Vm }) => {
+  const dnsNames = [...new Set(status.nics.flatMap(({ dnsName }) => dnsName ?? []))];
+  const forwards = status.nics.flatMap((nic) => nic.forwards.map((forward) => formatForward(forward)));
+  const balancers = (useLoadBalancers().data?.items ?? []).flatMap(({ metadata: { fullName: name }, status }) =>
+    status.backends.filter(({ vm }) => vm === metadata.fullName).map(({ health }) => ({ name, health })),
   );
+  if (status.nics.length === 0) return <Fact name="IP addresses">None (no NICs)</Fact>;
   return (
-    <Panel title="Settings" actions={editButton}>
-      <dl className="grid grid-cols-2 gap-4 sm:grid-cols-4 xl:grid-cols-7">
-        {VM_SETTING_ENTRIES.map(([name, setting]) => (
-          <Fact key={name} name={setting.label}>
-            <PendingValue
-              running={running && setting.needsRestart ? formatSetting(running[name]) : undefined}
-              value={formatSetting(settings[name])}
-            />
-          </Fact>
-        ))}
-      </dl>
-    </Panel>
-  );
-};
-
-const Details = ({ vm: { metadata, status } }: { readonly vm: Vm }) => (
-  <details className="rounded-xl border border-line bg-surface shadow-panel">
-    <summary className="cursor-pointer rounded-xl px-4 py-3 text-sm font-semibold">Technical details</summary>
-    <dl className="grid grid-cols-2 gap-4 border-t border-line p-4">
-      <Fact name="VM ID">
-        <span className="font-mono text-xs wrap-anywhere">{metadata.id}</span>
-      </Fact>
-      <Fact name="QEMU process ID">{status.pid ?? '–'}</Fact>
-      <Fact name="Conditions" wide>
-        {status.conditions.length === 0 && 'None'}
-        {status.conditions.map(({ type, status: value, reason, message, since }) => (
-          <span key={type} className="flex flex-wrap items-baseline gap-x-3 py-1">
-            <span className="font-medium">
-              {type}: {value}
-            </span>
-            <Code>{reason}</Code>
-            <span className="text-soft wrap-anywhere">{message}</span>
-            <span className="ml-auto text-xs text-soft">
-              changed <RelativeTime at={since} />
-            </span>
+    <>
+      <Fact name="IP addresses" wide>
+        {status.nics.map(({ mac, network, ...nic }) => (
+          <span key={mac} className="block">
+            {listNicAddresses(nic).join(', ') || 'External DHCP'} <span className="text-soft">({network})</span>
           </span>
         ))}
       </Fact>
-    </dl>
-  </details>
-);
+      <Fact name="SSH" wide>
+        {[`quorate ssh ${metadata.fullName}`, ...(status.ssh ? [status.ssh.command] : [])].map((command) => (
+          <span key={command} className="flex items-center gap-1">
+            <code className="font-mono text-xs">{command}</code>
+            <CopyButton text={command} description={command} />
+          </span>
+        ))}
+      </Fact>
+      {dnsNames.length > 0 && (
+        <Fact name="DNS names" wide>
+          {dnsNames.join(', ')}
+        </Fact>
+      )}
+      {forwards.length > 0 && (
+        <Fact name="Forwarded ports (host:VM)" wide>
+          {forwards.join(', ')}
+        </Fact>
+      )}
+      {balancers.length > 0 && (
+        <Fact name="Load balancers" wide>
+          {balancers.map(({ name, health }) => (
+            <span key={name} className="block pb-1">
+              <PageLink href={loadBalancerPath(name)} className={LINK_CLASSES}>
+                {name}
+              </PageLink>{' '}
+              <span className="text-soft">({health})</span>
+            </span>
+          ))}
+        </Fact>
+      )}
+    </>
+  );
+};
+
+const MetadataFacts = ({ vm, actions }: VmPanelProps) => {
+  const { labels, description } = vm.metadata;
+  const migration = vm.status.lastMigration;
+  return (
+    <>
+      <EditableFact wide name="Labels" label="Edit labels…" action={actions.getAction(vm, 'labels')}>
+        {Object.keys(labels).length === 0 ? 'None' : <VmLabels labels={labels} />}
+      </EditableFact>
+      {description && (
+        <Fact name="Description" wide>
+          <span className="whitespace-pre-wrap">{description}</span>
+        </Fact>
+      )}
+      {migration && (
+        <Fact name="Last migration" wide>
+          <RelativeTime at={migration.finishedAt} />: {describeMigration(migration)}
+          {migration.relayReason && <Help topic="the slow transfer" text={describeRelay(migration.relayReason)} />}
+        </Fact>
+      )}
+    </>
+  );
+};

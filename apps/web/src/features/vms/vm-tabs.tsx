@@ -8,9 +8,9 @@ import { describeDataPath } from '@quorate/core/vms/nic-queues';
 import { MAX_NICS, type VmSnapshot } from '@quorate/core/vms/vm';
 import { Camera, Network, Plus, Trash2, Undo2 } from 'lucide-react';
 import { useState } from 'react';
-import { LINK_CLASSES } from '../../components/compute-components';
+import { Code, LINK_CLASSES } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { networkPath } from '../../components/network-display';
+import { connectionCheckPath, networkPath } from '../../components/network-display';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime } from '../../components/time-text';
@@ -23,12 +23,15 @@ import { getBlockedReason } from './describe-vm';
 import { VmDevicesPanel } from './vm-devices-panel';
 import { SnapshotDialog } from './vm-dialogs';
 import { CdDrivesPanel, DisksPanel } from './vm-disks-panel';
-import { EditNicsButton } from './vm-network-panel';
-import { SizeFacts, type VmPanelProps } from './vm-values';
+import { EditNicsButton } from './vm-nics-dialog';
+import { ActionButton, PendingValue, SizeFacts, type VmPanelProps } from './vm-values';
+import { Help } from '../../components/help';
+import { Fact } from '../../ui/fact';
+import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
 
 type Nic = Vm['status']['nics'][number];
 
-/** The Hardware tab, which shows the VM's size and lists its disks, NICs, CD drives and devices. */
+/** The Hardware tab, which shows the VM's size and lists its disks, NICs, CD drives, devices and settings. */
 export const HardwarePanels = ({ vm, actions }: VmPanelProps) => (
   <>
     <Panel title="CPU and memory">
@@ -40,7 +43,57 @@ export const HardwarePanels = ({ vm, actions }: VmPanelProps) => (
     <NicsPanel vm={vm} actions={actions} />
     <CdDrivesPanel vm={vm} />
     <VmDevicesPanel vm={vm} />
+    <SettingsPanel vm={vm} actions={actions} />
+    <Details vm={vm} />
   </>
+);
+
+const formatSetting = (value: unknown): string => formatVmSetting(value).replaceAll(',', ', ');
+
+const SettingsPanel = ({ vm, actions }: VmPanelProps) => {
+  const settings = getVmSettings(vm.spec);
+  const running = vm.status.running && getVmSettings(vm.status.running);
+  return (
+    <Panel title="Settings" actions={<ActionButton size="small" action={actions.getAction(vm, 'settings')} />}>
+      <dl className="grid grid-cols-2 gap-x-4 gap-y-3 wrap-anywhere sm:grid-cols-4 xl:grid-cols-6">
+        {VM_SETTING_ENTRIES.map(([name, setting]) => (
+          <Fact key={name} name={setting.label}>
+            <PendingValue
+              running={running && setting.needsRestart ? formatSetting(running[name]) : undefined}
+              value={formatSetting(settings[name])}
+            />
+          </Fact>
+        ))}
+      </dl>
+    </Panel>
+  );
+};
+
+const Details = ({ vm: { metadata, status } }: { readonly vm: Vm }) => (
+  <details className="rounded-xl border border-line bg-surface shadow-panel">
+    <summary className="cursor-pointer rounded-xl px-4 py-3 text-sm font-semibold">Technical details</summary>
+    <dl className="grid grid-cols-2 gap-4 border-t border-line p-4">
+      <Fact name="VM ID">
+        <span className="font-mono text-xs wrap-anywhere">{metadata.id}</span>
+      </Fact>
+      <Fact name="QEMU process ID">{status.pid ?? '–'}</Fact>
+      <Fact name="Conditions" wide>
+        {status.conditions.length === 0 && 'None'}
+        {status.conditions.map(({ type, status: value, reason, message, since }) => (
+          <span key={type} className="flex flex-wrap items-baseline gap-x-3 py-1">
+            <span className="font-medium">
+              {type}: {value}
+            </span>
+            <Code>{reason}</Code>
+            <span className="text-soft wrap-anywhere">{message}</span>
+            <span className="ml-auto text-xs text-soft">
+              changed <RelativeTime at={since} />
+            </span>
+          </span>
+        ))}
+      </Fact>
+    </dl>
+  </details>
 );
 
 const NetworkCell = ({ network, hasDefaultRoute, vlan, securityGroups, antiSpoofing }: Nic) => (
@@ -110,6 +163,7 @@ const NicsPanel = ({ vm, actions }: VmPanelProps) => {
   const limitReason = nics.length < MAX_NICS ? null : `A VM can have at most ${MAX_NICS} NICs.`;
   const buttons = (
     <>
+<PageLink href={connectionCheckPath({ to: vm.metadata.fullName })} className={`text-xs ${LINK_CLASSES}`}>Check a connection</PageLink>
       <EditNicsButton vm={vm} />
       <Button size="small" icon={Plus} disabledReason={disabledReason ?? limitReason} onClick={onSelect}>
         {label}
@@ -162,14 +216,12 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
   return (
     <Panel
       title="Snapshots"
-      note="Snapshots are stored with the VM's disks. To protect against disk loss, use backups."
+      note={<Help topic="snapshots" text="Snapshots are stored with the VM's disks. To protect against disk loss, use backups." />}
       actions={createButton}
       flush={vm.status.snapshots.length > 0}
     >
       {vm.status.snapshots.length === 0 ? (
-        <Empty icon={Camera} title="No snapshots">
-          <p>Create a snapshot before making a change that you may want to roll back.</p>
-        </Empty>
+        <Empty icon={Camera} title="No snapshots" />
       ) : (
         <DataTable
           label="Snapshots"

@@ -20,6 +20,8 @@ import { describeFencing, isOff } from './describe-vm';
 import { MEMORY_MESSAGE, MIB, toSettingDrafts, toSettingRequests } from './vm-draft';
 import { CpuWarning, SizeFields } from './vm-fields';
 import { SettingFields } from './vm-setting-fields';
+import { LabelsDialog } from '../../components/labels-dialog';
+import { usePageContext } from '../../components/page-context';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
 
@@ -85,12 +87,19 @@ export const SettingsDialog = (props: Props) => {
     <FormDialog
       form={form}
       title={`Change the settings of ${vm.metadata.fullName}`}
-      description="If the VM is running, most changes apply at the next reboot."
+      description="Most changes apply at the next reboot."
       {...save}
     >
       <SettingFields />
     </FormDialog>
   );
+};
+
+export const VmLabelsDialog = ({ vm, onClose }: Props) => {
+  // The dialog compares its values with the VM as it was when the dialog opened.
+  const [metadata] = useState(vm.metadata);
+  const disabledReason = usePageContext().disabledReasonFor('developer', metadata.project);
+  return <LabelsDialog kind="vms" metadata={metadata} disabledReason={disabledReason} onClose={onClose} />;
 };
 
 /** Turns high availability on if it is off when the dialog opens, and off otherwise. */
@@ -146,7 +155,6 @@ export const AddNicDialog = ({ vm, onClose }: Props) => {
     <FormDialog
       form={form}
       title={`Add a NIC to ${vm.metadata.fullName}`}
-      description="If a running VM cannot get the NIC immediately, its page shows the change as pending."
       verb="Add NIC"
       icon={Plus}
       mutation={add}
@@ -160,7 +168,7 @@ export const AddNicDialog = ({ vm, onClose }: Props) => {
         label="Network"
         options={[...networks].map((value) => ({ value, label: value }))}
       />
-      <FormText {...text} name="address" label="IP address" hint="The address must be in the network's subnet." />
+      <FormText {...text} name="address" label="IP address" />
       <FormText {...text} name="mac" label="MAC address" />
     </FormDialog>
   );

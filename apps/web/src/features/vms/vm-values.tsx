@@ -4,10 +4,10 @@
 
 import type { Vm } from '@quorate/core/api/vms';
 import { toBytes } from '@quorate/core/resources/size';
-import { Pencil } from 'lucide-react';
+import { Pencil, Play } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { useNow } from '../../components/clock';
-import { formatBytes, formatPlural, formatSpan } from '../../lib/format';
+import { formatBytes, formatSpan } from '../../lib/format';
 import type { MenuAction } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Fact } from '../../ui/fact';
@@ -20,23 +20,31 @@ export const PendingValue = ({ running, value }: { readonly running: string | un
   running === undefined || running === value ? (
     value
   ) : (
-    <>
+    <span title="Pending until the next reboot">
       {running} → <span className="font-medium whitespace-nowrap">{value}</span>
-      <span className="block text-xs whitespace-normal text-soft">applies at the next reboot</span>
-    </>
+    </span>
   );
+
+type ActionButtonProps = { readonly action: ReturnType<VmActions['getAction']>; readonly size?: 'small' | 'normal' };
+
+export const ActionButton = ({ action, size = 'normal' }: ActionButtonProps) => (
+  <Button size={size} variant={action.icon === Play ? 'primary' : 'secondary'} icon={action.icon} disabledReason={action.disabledReason} busy={action.isBusy} onClick={action.onSelect}>
+    {action.label}
+  </Button>
+);
 
 type EditableFactProps = {
   readonly name: string;
   /** The button's accessible name, such as "Change the memory". */
   readonly label: string;
   readonly action: MenuAction;
+  readonly wide?: boolean;
   readonly children: ReactNode;
 };
 
 /** A term and its value, with a button that changes the value. */
-export const EditableFact = ({ name, label, action, children }: EditableFactProps) => (
-  <Fact name={name}>
+export const EditableFact = ({ name, label, action, wide = false, children }: EditableFactProps) => (
+  <Fact name={name} wide={wide}>
     <span className="flex items-start gap-1">
       <span className="min-w-0 wrap-anywhere">{children}</span>
       <span className="-my-1 shrink-0">
@@ -54,39 +62,14 @@ export const EditableFact = ({ name, label, action, children }: EditableFactProp
   </Fact>
 );
 
-export const CpuValue = ({ vm: { spec, status }, unit }: { readonly vm: Vm; readonly unit?: string }) => {
-  const format = (count: number): string => (unit === undefined ? String(count) : formatPlural(count, unit));
-  const percent = status.usage?.cpuPercent ?? null;
-  return (
-    <>
-      <PendingValue running={status.running && format(status.running.cpus)} value={format(spec.cpus)} />
-      {percent !== null && <span className="block text-xs text-soft">{Math.round(percent)}% used</span>}
-    </>
-  );
-};
-
-/** Shows the guest's own memory use. That of the QEMU process is not shown, because it can exceed the VM's size. */
-export const MemoryValue = ({ vm: { spec, status } }: { readonly vm: Vm }) => {
-  const usedBytes = status.usage?.guestMemoryBytes ?? null;
-  return (
-    <>
-      <PendingValue
-        running={status.running && formatBytes(status.running.memoryBytes)}
-        value={formatBytes(toBytes(spec.memory))}
-      />
-      {usedBytes !== null && <span className="block text-xs text-soft">{formatBytes(usedBytes)} used</span>}
-    </>
-  );
-};
-
 /** The vCPUs and the memory, for a `dl` element. */
 export const SizeFacts = ({ vm, actions }: VmPanelProps) => (
   <>
     <EditableFact name="vCPUs" label="Change the vCPUs" action={actions.getAction(vm, 'size')}>
-      <CpuValue vm={vm} />
+      <PendingValue running={vm.status.running?.cpus.toString()} value={String(vm.spec.cpus)} />
     </EditableFact>
     <EditableFact name="Memory" label="Change the memory" action={actions.getAction(vm, 'memory')}>
-      <MemoryValue vm={vm} />
+      <PendingValue running={vm.status.running && formatBytes(vm.status.running.memoryBytes)} value={formatBytes(toBytes(vm.spec.memory))} />
     </EditableFact>
   </>
 );

@@ -1,0 +1,58 @@
+'use client';
+
+import { type UpdateVmInput, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
+import { Pencil, Save } from 'lucide-react';
+import { useState } from 'react';
+import { FormDialog } from '../../components/form/form-dialog';
+import { useApiForm } from '../../components/form/use-api-form';
+import { usePageContext } from '../../components/page-context';
+import { useApi } from '../../lib/api-context';
+import { useComputeMutation } from '../../lib/compute-queries';
+import { toUpdateInput } from '../../lib/resources';
+import { Button } from '../../ui/button';
+import { getBlockedReason } from './describe-vm';
+import { toNicDrafts, toNicRequests, validateNics } from './vm-draft';
+import { NicFields } from './vm-fields';
+
+export const EditNicsButton = ({ vm }: { readonly vm: Vm }) => {
+  const disabledReason = usePageContext().disabledReasonFor('developer') ?? getBlockedReason(vm, 'edit');
+  // The dialog edits the VM as it was when the dialog opened.
+  const [editedVm, setEditedVm] = useState<Vm | null>(null);
+  return (
+    <>
+      <Button size="small" icon={Pencil} disabledReason={disabledReason} onClick={() => setEditedVm(vm)}>
+        Edit NICs…
+      </Button>
+      {editedVm && <NicsDialog vm={editedVm} onClose={() => setEditedVm(null)} />}
+    </>
+  );
+};
+
+const NicsDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => void }) => {
+  const api = useApi();
+  const { form, values } = useApiForm({
+    schema: UpdateVmInputSchema,
+    defaultValues: { nics: toNicDrafts(vm) },
+    toInput: ({ nics }) => toUpdateInput(vm, { spec: { nics: toNicRequests(nics) } }),
+  });
+  const edit = useComputeMutation({
+    run: (input: UpdateVmInput, idempotency) => api.vms.update.mutate(input, idempotency),
+    onSuccess: onClose,
+  });
+  return (
+    <FormDialog
+      form={form}
+      title={`Edit the NICs of ${vm.metadata.fullName}`}
+      description="Port forwards and filters apply immediately."
+      verb="Save"
+      icon={Save}
+      disabledReason={form.formState.isDirty ? validateNics(values.nics) : 'There are no changes to save.'}
+      mutation={edit}
+      errorTitle="Failed to update the VM"
+      onSubmit={(input) => edit.mutate(input)}
+      onClose={onClose}
+    >
+      <NicFields />
+    </FormDialog>
+  );
+};
