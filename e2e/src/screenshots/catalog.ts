@@ -42,7 +42,6 @@ const signInToSerialConsole = async (page: Page): Promise<void> => {
 const fillInNewVm = async (page: Page): Promise<void> => {
   await clickButton(/^Create VM/)(page);
   await page.getByLabel('Name', { exact: true }).fill('web-3');
-  await page.getByLabel('Labels', { exact: true }).fill('app=web');
   await page.getByRole('radio', { name: 'Debian', exact: true }).check();
   await page.evaluate(() => window.scrollTo(0, 0));
 };
@@ -123,7 +122,7 @@ export const SCREENSHOTS: readonly Screenshot[] = [
   },
   { name: 'host', path: withRecentPeriod('/hosts?name=quorate-0'), prepare: waitForCharts, height: 1_100 },
   { name: 'pool', path: '/storage?name=shared', height: SHORT },
-  { name: 'create-vm', path: '/vms', prepare: fillInNewVm, height: TALL },
+  { name: 'create-vm', path: '/vms', prepare: fillInNewVm },
   { name: 'vms', path: '/vms' },
   { name: 'overview', path: '/', height: 1_100 },
   // This screenshot must be last, because it kills two replicas.

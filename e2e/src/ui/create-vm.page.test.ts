@@ -1,10 +1,10 @@
-/** Tests the Create VM page in Chromium against a fake replica. */
+/** Tests the Create VM page on a simulated replica. */
 
 import { expect, type Page } from '@playwright/test';
-import type { CreateVmInput } from '@quorate/core/api/vms';
+import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
-import { expectAccessibleAndResponsive } from '../pages/page-assertions';
-import { test } from './testing/page-fixtures';
+import { expectAccessibleAndResponsive, saveScreenshots } from '../pages/page-assertions';
+import { test } from './testing/simulated-fixtures';
 
 const SSH_KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f ada@laptop';
 
@@ -12,114 +12,209 @@ const field = (page: Page, label: string) => page.getByLabel(label, { exact: tru
 const fact = (page: Page, name: string) =>
   page.getByRole('region', { name: 'Summary' }).locator(`dt:text-is("${name}") + dd`);
 
-test.describe('the Create VM page', () => {
-  const requests: CreateVmInput[] = [];
-  const cluster = { hasSharedPool: true };
-  test.use({
-    replicaOptions: {
-      services: ({ vms, pools }) => ({
-        vms: {
-          ...vms,
-          create: async (input) => {
-            requests.push(input);
-            return { name: input.metadata.name, node: 'quorate-0', jobId: '01jobofphase2runn' };
-          },
-        },
-        pools: {
-          ...pools,
-          list: async (...args) => {
-            const list = await pools.list(...args);
-            return { ...list, items: list.items.filter(({ spec }) => cluster.hasSharedPool || !spec.shared) };
-          },
-        },
-      }),
-    },
+const expectText = (page: Page, text: string | RegExp) => expect(page.getByText(text).first()).toBeVisible();
+const openForm = async (page: Page, { isAdvanced = false } = {}): Promise<void> => {
+  await resetAndGoTo(page, '/vms?new=1');
+  await page.getByRole('radio', { name: 'Ubuntu' }).check();
+  if (isAdvanced) await page.getByText('Advanced options').click();
+};
+
+/**
+ * Answers every request to create a VM with an "outcome unknown" error, like a replica that cannot confirm the write,
+ * until `release` is called. `keys` collects the idempotency keys of the requests.
+ */
+const loseResponses = async (page: Page) => {
+  const keys = new Set<string | undefined>();
+  const problem = {
+    type: '',
+    title: '',
+    status: 503,
+    code: 'NO_QUORUM',
+    detail: 'too few voters are reachable',
+    hint: '',
+    requestId: 'r',
+    data: { outcome: 'unknown' },
+  };
+  // Removing the route would race with a request that is being resent.
+  let isReleased = false;
+  await page.route('**/trpc/vms.create', async (route) => {
+    keys.add(route.request().headers()['idempotency-key']);
+    if (isReleased) return route.fallback();
+    await route.fulfill({ status: 503, json: { error: { message: '', code: -32000, data: { problem } } } });
   });
-  test.beforeEach(() => {
-    requests.length = 0;
-    cluster.hasSharedPool = true;
+  return {
+    keys,
+    release: () => {
+      isReleased = true;
+    },
+  };
+};
+
+test.describe('the Create VM page', () => {
+  test.use({ replicaOptions: { runsVms: true } });
+  test.afterEach(({ replica }) => replica.clearPatches());
+  /** The simulator has no model of catalog images, so most tests replace the response. */
+  const CREATED = { name: 'vm-1', node: 'host-0', jobId: '01aaaaaaaaaaaaaaa' };
+
+  test('shows the name, system, size, network, login and protection on one screen', async ({ page }) => {
+    await page.setViewportSize({ width: 1440, height: 900 });
+    await openForm(page);
+    await saveScreenshots(page, 'vm-new');
+    for (const label of ['Name', 'Network', 'Version', 'Size', 'Password', 'SSH keys'])
+      await expect(field(page, label)).toBeInViewport({ ratio: 1 });
+    await expect(page.getByRole('checkbox', { name: /^High availability/ })).toBeInViewport();
+    expect(await page.evaluate(() => document.documentElement.scrollHeight)).toBe(900);
+    await page.getByText('Advanced options').click();
+    await expectAccessibleAndResponsive(page, 'vm-new-advanced');
   });
 
-  test('sends every part of the form in its request', async ({ page, vmsPage }) => {
-    await resetAndGoTo(page, '/vms?new=1');
-    await field(page, 'Name').fill('shop-1');
-    await page.getByRole('radio', { name: 'Ubuntu' }).check();
-    await page.getByRole('radio', { name: 'Medium' }).check();
+  test('sends every part of the form in its request', async ({ page, vmsPage, replica }) => {
+    const requests = await replica.spy('vms.create', CREATED);
+    await openForm(page, { isAdvanced: true });
+    await field(page, 'Version').selectOption('ubuntu/24.04');
+    await field(page, 'Size').selectOption('Medium');
     await vmsPage.press('Add disk');
     await field(page, 'Pool').selectOption('shared');
-    await vmsPage.press('Add disk');
-    await field(page, 'Content').last().selectOption('debian-13');
-    await field(page, 'Size (GiB)').last().clear();
-    await field(page, 'IP address').fill('10.0.2.50');
-    await field(page, 'MAC address').fill('52:54:00:AB:00:01');
-    await field(page, 'Port forwarding').fill('2222:22, 5353:53/udp');
     await vmsPage.press('Add NIC');
+    await field(page, 'IP address').last().fill('10.0.2.50');
+    await field(page, 'MAC address').last().fill('52:54:00:AB:00:01');
+    await vmsPage.press('Remove NIC 1');
+    await field(page, 'Port forwarding').fill('2222:22');
     await field(page, 'SSH keys').fill(SSH_KEY);
     await field(page, 'Labels').fill('app=web\nenv=prod');
-    await field(page, 'Description').fill(`Ada's "shop" $HOME`);
     await page.getByRole('checkbox', { name: /^High availability/ }).check();
-    await page.getByText('Placement rules', { exact: true }).click();
-    await field(page, 'Required node labels').fill('zone in (a,b)');
+    await field(page, 'Required host labels').fill('zone in (a,b)');
     await field(page, 'Preferred anti-affinity').fill('app=web\n!canary');
-    await field(page, 'Keep apart from VMs').fill('web1');
-    await page.getByText('Advanced options').click();
-    await field(page, 'Secure Boot').selectOption('off');
-    await field(page, 'Boot order').fill('cdrom,disk');
+    await field(page, 'Cloud-init user data').fill('#cloud-config\na: b\n');
+    await field(page, 'Secure Boot').selectOption('on');
     const password = await field(page, 'Password').inputValue();
 
     await vmsPage.press('Create and start');
-    await expect(page).toHaveURL(/name=shop-1/);
+    await expect(page).toHaveURL(/name=vm-1&tab=console/);
 
+    expect(requests[0]).not.toHaveProperty('spec.firmware');
     expect(requests[0]).toMatchObject({
       metadata: { labels: { app: 'web', env: 'prod' } },
       spec: {
+        image: 'ubuntu/24.04',
         cpus: 2,
         memory: '4GiB',
         ha: true,
-        disks: [{}, { size: '10GiB', pool: 'shared' }, { image: 'debian-13' }],
-        nics: [{ address: '10.0.2.50', mac: '52:54:00:ab:00:01' }, { network: 'default' }],
+        secureBoot: true,
+        disks: [{}, { size: '10GiB', pool: 'shared' }],
+        nics: [{ network: 'default', address: '10.0.2.50', mac: '52:54:00:ab:00:01', forwards: [{ hostPort: 2222 }] }],
         placement: { requiredNodeSelectors: ['zone in (a,b)'], preferredAntiAffinity: ['app=web', '!canary'] },
-        cloudInit: { user: 'ubuntu', password },
+        cloudInit: { user: 'ubuntu', password, sshKeys: [SSH_KEY], userData: '#cloud-config\na: b\n' },
       },
     });
   });
 
-  test('says what will select the VM, and adds the label that a backup policy selects', async ({ page, vmsPage }) => {
-    await resetAndGoTo(page, '/vms?new=1');
+  test('shows a rule only when it is broken, also in the collapsed section', async ({ page, vmsPage }) => {
+    await openForm(page, { isAdvanced: true });
+    await expect(field(page, 'Name')).toHaveAccessibleDescription('');
+    await field(page, 'Required host labels').fill('zone in');
+    await page.getByText('Advanced options').click();
+    await field(page, 'Name').fill('Web 1');
+    await field(page, 'SSH keys').fill('not a key');
+    await field(page, 'vCPUs').fill('0');
+    await vmsPage.press('Create and start');
+    await expect(field(page, 'Name')).toHaveAccessibleDescription(/lowercase letters/);
+    await expect(field(page, 'vCPUs')).toHaveAccessibleDescription('The value must be at least 1.');
+    await expect(field(page, 'SSH keys')).toHaveAccessibleDescription(/not an SSH public key/);
+    await expect(field(page, 'Required host labels')).toBeVisible();
+  });
+
+  test('says what will select the VM, and adds the label that a backup policy selects', async ({ page, replica }) => {
+    await replica.api.vmBackupPolicies.create.mutate({
+      metadata: { name: 'nightly' },
+      spec: { selector: 'env=prod', schedule: { cron: '0 3 * * *' } },
+    });
+    await openForm(page, { isAdvanced: true });
     await expect(fact(page, 'Security groups')).toContainText('will accept all traffic');
     await expect(fact(page, 'Backup policies')).toContainText('will not be backed up');
-    await field(page, 'Labels').fill('app=web');
-    await expect(fact(page, 'Load balancers')).not.toContainText('None');
-    await field(page, 'Labels').fill('app=db');
-    await expect(fact(page, 'Load balancers')).toHaveText('None');
-    await expect(fact(page, 'Security groups')).not.toContainText('None');
     await page.getByRole('checkbox', { name: /^Back up with policy nightly/ }).check();
     await expect(fact(page, 'Backup policies')).toHaveText('nightly');
-    await vmsPage.press('Create and start');
-    await expect.poll(() => requests[0]?.metadata.labels).toEqual({ app: 'db', env: 'prod' });
+    await expect(field(page, 'Labels')).toHaveValue('env=prod');
   });
 
-  test('creates a backup policy without submitting the form', { tag: '@extended' }, async ({ page, vmsPage }) => {
-    await resetAndGoTo(page, '/vms?new=1');
-    await vmsPage.press('Create backup policy…');
-    await page.getByRole('dialog').getByLabel('Name', { exact: true }).fill('all');
-    await vmsPage.press('Save policy');
-    await expect(fact(page, 'Backup policies')).toHaveText('all');
-    expect(requests).toEqual([]);
-    await expectAccessibleAndResponsive(page, 'vm-new-with-policy');
-  });
-
-  test('explains why high availability is not possible', async ({ page }) => {
-    const checkbox = page.getByRole('checkbox', { name: /^High availability/ });
-    await resetAndGoTo(page, '/vms?new=1');
-    await checkbox.check();
+  test('explains why high availability is not possible, and why no VM can be created', async ({ page, replica }) => {
+    const create = page.getByRole('button', { name: 'Create and start' });
+    await openForm(page, { isAdvanced: true });
+    await page.getByRole('checkbox', { name: /^High availability/ }).check();
     await field(page, 'Storage pool').selectOption('local');
-    await expect(page.getByRole('button', { name: 'Create and start' })).toHaveAccessibleDescription(
-      /local is not shared/,
-    );
-    cluster.hasSharedPool = false;
-    await resetAndGoTo(page, '/vms?new=1');
-    await expect(checkbox).toBeDisabled();
-    await expect(checkbox).toHaveAccessibleName(/Create a shared pool on the Storage page/);
+    await expect(create).toHaveAccessibleDescription(/local is not shared/);
+    await replica.patch('nodes.list', async (real) => ({ ...(await real()), items: [] }));
+    await page.reload();
+    await expect(create).toHaveAccessibleDescription('No host is ready to run VMs.');
+    replica.clearPatches();
+    await page.reload();
+    await create.waitFor();
+  });
+
+  test('sends a request again after a lost response, and then shows the password and the warnings', async ({
+    page,
+    vmsPage,
+    replica,
+  }) => {
+    await replica.createVm('vm-1');
+    await replica.spy('vms.create', { ...CREATED, warnings: [{ code: 'NO_LOGIN', message: 'No one can log in.' }] });
+    await openForm(page);
+    const { keys, release } = await loseResponses(page);
+    const password = await field(page, 'Password').inputValue();
+    await vmsPage.press('Create and start');
+    await expectText(page, 'Result unknown, checking…');
+    release();
+    await expectText(page, password);
+    expect(keys.size).toBe(1);
+    await page
+      .getByRole('status')
+      .filter({ hasText: 'No one can log in.' })
+      .getByRole('button', { name: 'Dismiss' })
+      .click();
+    await expect(page.getByText('No one can log in.')).toBeHidden();
+  });
+
+  test('reports an unknown result in the status line after the user has left the form', async ({
+    page,
+    vmsPage,
+    replica,
+  }) => {
+    await replica.spy('vms.create', CREATED);
+    await openForm(page);
+    const { release } = await loseResponses(page);
+    await vmsPage.press('Create and start');
+    await expectText(page, 'Result unknown, checking…');
+    await vmsPage.press('Cancel');
+    const messages = page.getByRole('region', { name: 'Status messages' });
+    await expect(messages).toContainText('is not confirmed yet');
+    release();
+    await expect(messages).toContainText('Change applied');
+  });
+
+  test('saves an SSH key, and resets only the entered cloud-init settings of a VM', async ({
+    page,
+    vmsPage,
+    replica,
+  }) => {
+    await replica.createVm('keyed');
+    const inputs = await replica.spy('vms.setCloudInit', { ...CREATED, name: 'keyed' });
+    await resetAndGoTo(page, '/account');
+    await vmsPage.press('Add SSH key…');
+    await page.getByRole('dialog').getByLabel('Name').fill('laptop');
+    await field(page, 'Public key').fill(SSH_KEY);
+    await vmsPage.press('Save key');
+    await expect(page.getByRole('list', { name: 'Your SSH keys' })).toContainText('SHA256:');
+    await resetAndGoTo(page, '/vms');
+    await selectAction(page, 'keyed', 'Reset keys or password…');
+    await page.getByLabel('Use my saved keys (laptop)').check();
+    await page.getByText('Advanced options').click();
+    const buffer = Buffer.from([0x1f, 0x8b, 0, 0xff]);
+    await page.getByLabel('User data file').setInputFiles({ name: 'a.gz', mimeType: 'application/gzip', buffer });
+    await expect(field(page, 'Cloud-init user data')).toBeDisabled();
+    await vmsPage.press('Save');
+    await expect
+      .poll(() => inputs)
+      .toMatchObject([{ name: 'keyed', useSavedKeys: true, userDataBase64: buffer.toString('base64') }]);
+    expect(inputs[0]).not.toHaveProperty('password');
   });
 });

@@ -113,7 +113,7 @@ test.describe('projects', { tag: '@extended' }, () => {
     await expect(member.getByRole('button', { name: 'Create VM' })).toBeDisabled();
     await expectAccessible(member);
     await saveScreenshot(member, 'projects-member-dark');
-    await expect(await openAction(member, 'web1', 'Edit…')).toContainText('developer role in project default');
+    await expect(await openAction(member, 'web1', 'Change size…')).toContainText('developer role in project default');
     await resetAndGoTo(member, '/replicas');
     await expect(member.getByRole('heading', { level: 1 })).toHaveText('Page not available');
     expect(problems).toEqual([]);

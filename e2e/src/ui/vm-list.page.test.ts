@@ -1,112 +1,187 @@
-/** Tests the VM list and the overview's VM summary against a fake replica with 10,000 VMs. */
-import { EventEmitter, on } from 'node:events';
+/** Tests the VM list on a simulated cluster with long names, many labels, a pending change and a dead host. */
 import { expect, type Page } from '@playwright/test';
-import type { ResourceChanges } from '@quorate/core/api/resources';
-import type { Vm } from '@quorate/core/api/vms';
-import { compileSelector } from '@quorate/core/resources/label-selector';
-import { saveScreenshot } from '../harness/browser';
+import { AppError } from '@quorate/core/errors/app-error';
+import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
-import { expectAccessible } from '../pages/expect-accessible';
-import { test } from './testing/page-fixtures';
+import {
+  DEFAULT_VIEWPORT,
+  expectAccessibleAndResponsive,
+  NARROW_VIEWPORT,
+  saveScreenshots,
+} from '../pages/page-assertions';
+import { test } from './testing/simulated-fixtures';
 
-const VM_COUNT = 10_000;
-const NO_CHANGES: ResourceChanges<Vm> = { isReset: false, isSynced: true, changed: [], deleted: [] };
+const getRows = (page: Page) => page.locator('table[aria-label="VMs"] tbody tr');
+const getRow = (page: Page, name: string) =>
+  getRows(page).filter({ has: page.getByRole('link', { name, exact: true }) });
+const select = async (page: Page, ...names: string[]): Promise<void> => {
+  for (const name of names) await page.getByLabel(`Select ${name}`, { exact: true }).check();
+};
+const selectBulkAction = (page: Page, action: string) => selectAction(page, 'the selected VMs', action);
 
-/** Copies a VM. One copy in a thousand has the label `app=db`. */
-const buildFleet = (template: Vm): Vm[] =>
-  Array.from({ length: VM_COUNT }, (_, index) => {
-    const name = `vm-${String(index).padStart(4, '0')}`;
-    const labels = { app: index % 1_000 === 0 ? 'db' : 'web', env: 'production' };
-    return { ...template, metadata: { ...template.metadata, id: String(index), name, fullName: name, labels } };
+test.describe('the list of VMs', () => {
+  test.use({ replicaOptions: { sampleData: 'untidy' } });
+  test.afterEach(async ({ page, replica }) => {
+    replica.clearPatches();
+    await page.setViewportSize(DEFAULT_VIEWPORT);
   });
 
-test.describe('a cluster with 10,000 VMs', () => {
-  let fleet: Vm[] = [];
-  const changes = new EventEmitter();
-  test.use({
-    replicaOptions: {
-      services: ({ vms }) => ({
-        vms: {
-          ...vms,
-          list: async (input, signal) => {
-            if (fleet.length === 0) fleet = buildFleet(await vms.get('web1', signal));
-            const matchesLabels = compileSelector(input.selector);
-            const matching = fleet.filter(({ metadata }) => matchesLabels(metadata.labels));
-            const remaining = matching.filter(({ metadata }) => metadata.fullName > (input.cursor ?? ''));
-            return {
-              ...(await vms.list(input, signal)),
-              items: remaining.slice(0, input.limit),
-              total: matching.length,
-              nextCursor:
-                remaining.length > input.limit ? (remaining[input.limit - 1]?.metadata.fullName ?? null) : null,
-            };
-          },
-          watch: async function* (signal) {
-            const messages = on(changes, 'message', { signal });
-            yield NO_CHANGES;
-            try {
-              for await (const [message] of messages) yield message;
-            } catch (error) {
-              if (!signal.aborted) throw error;
-            }
-          },
-        },
-      }),
-    },
-  });
-  const rows = (page: Page) => page.locator('table[aria-label="VMs"] tbody tr');
-
-  test('renders one page of VMs at a time, and filters by a label selector in the URL', async ({ page, problems }) => {
+  test('shows at least 18 VMs at 1440 × 900 below the incident of a dead host', async ({ page, problems }) => {
+    await page.setViewportSize({ width: 1440, height: 900 });
     await resetAndGoTo(page, '/vms');
-    await expect(rows(page)).toHaveCount(100);
-    await page.locator('nav[aria-label="Pages of VMs"]').getByText('Next').click();
-    await expect(rows(page).first()).toContainText('vm-0100');
-    await expect(page).toHaveURL(/\?after=vm-0099$/);
-    await page.reload();
-    await expect(rows(page).first()).toContainText('vm-0100');
-    await expect(page.getByText('Page 2 of 100')).toBeVisible();
-    await page.getByLabel('Label selector').fill('app in (');
-    await expect(page.getByLabel('Label selector')).toHaveAccessibleDescription(/is not valid/);
-    await page.getByLabel('Label selector').fill('app=db');
-    await expect(rows(page)).toHaveCount(10);
-    expect(new URL(page.url()).searchParams.get('selector')).toBe('app=db');
-    expect(new URL(page.url()).searchParams.has('after')).toBe(false);
+    await expect(page.getByRole('region', { name: 'Status messages' })).toContainText('host-3');
+    await expect(getRow(page, 'legacy-erp')).toContainText(/unreachable.*app=customer-portal.*\+5/);
+    await expect(getRow(page, 'legacy-erp').getByRole('button', { name: /Last known state: running/ })).toBeVisible();
+    await expect(getRow(page, 'db1').getByRole('button', { name: /^Changes are pending/ })).toBeVisible();
+    await saveScreenshots(page, 'vm-list');
+    const boxes = await getRows(page).evaluateAll((rows) => rows.map((row) => row.getBoundingClientRect().toJSON()));
+    expect(boxes.filter(({ bottom }) => bottom <= 900).length).toBeGreaterThanOrEqual(18);
+    expect(Math.max(...boxes.map(({ height }) => height))).toBeLessThanOrEqual(33);
+    await expect(page.getByRole('button', { name: 'Actions for db1' })).toBeInViewport({ ratio: 1 });
+    await expectAccessibleAndResponsive(page, 'vm-list');
     expect(problems).toEqual([]);
   });
 
-  test('shows usage and the last known state of a VM as the stream reports them', { tag: '@extended' }, async ({
-    page,
-  }) => {
-    await resetAndGoTo(page, '/vms?selector=app%3Ddb');
-    await expect(rows(page)).toHaveCount(10);
-    // `list` never returns these changes, so they can reach the page only through the stream.
-    const reportedAt = new Date(Date.now() - 3 * 3_600_000).toISOString();
-    const usage = { cpuPercent: 87, memoryBytes: 2 ** 27 };
-    const message: ResourceChanges<Vm> = {
-      ...NO_CHANGES,
-      changed: [
-        ...fleet.slice(0, 1).map((vm) => ({ ...vm, status: { ...vm.status, isStale: true, reportedAt, usage: null } })),
-        ...fleet.slice(1_000, 1_001).map((vm) => ({ ...vm, status: { ...vm.status, usage } })),
-      ],
-    };
-    // Both rows are read at once, because the next poll of `list` reverts the changes.
-    await expect
-      .poll(async () => {
-        changes.emit('message', message);
-        return (await rows(page).allTextContents()).slice(0, 2);
-      })
-      .toEqual([
-        expect.stringMatching(/running \(last known\).*Node stopped responding 3 h ago/),
-        expect.stringContaining('87% used'),
-      ]);
-    await saveScreenshot(page, 'vm-list');
-    await expectAccessible(page, 'all');
+  test('sorts names naturally, and keeps another order in the URL', async ({ page, vmsPage }) => {
+    await resetAndGoTo(page, '/vms?search=worker-');
+    await expect(getRows(page).getByRole('rowheader')).toHaveText(
+      Array.from({ length: 16 }, (_, index) => `worker-${index + 1}`),
+    );
+    await resetAndGoTo(page, '/vms');
+    await vmsPage.press('HA');
+    await expect(page).toHaveURL(/sort=ha/);
+    await resetAndGoTo(page, '/vms?sort=-name');
+    await expect(getRows(page).first()).toContainText('worker-16');
   });
 
-  test('links the states on the overview to the list', async ({ page }) => {
-    await resetAndGoTo(page, '/');
-    const summary = page.getByRole('region', { name: 'VMs and nodes' });
-    await expect(summary.getByRole('progressbar', { name: 'Storage used' })).toHaveAttribute('aria-valuenow', '7');
-    await expect(summary.getByRole('link', { name: '1 stopped' })).toHaveAttribute('href', /state=stopped$/);
+  test('accepts a name or a label selector in one field, and adds up the matching VMs', async ({ page }) => {
+    await resetAndGoTo(page, '/vms');
+    const search = page.getByRole('searchbox');
+    await search.fill('app in (');
+    await expect(search).toHaveAccessibleDescription(/is not valid/);
+    await search.fill('app in (web,customer-portal)');
+    await expect(page.getByText(/^3 VMs · 3 vCPUs/)).toBeVisible();
+    await search.fill('mail');
+    await expect(getRows(page)).toHaveText([/mail1/]);
+    await expect(page).toHaveURL(/\?search=mail$/);
+    await search.clear();
+    await page.getByLabel('Host', { exact: true }).selectOption('host-3');
+    await expect(getRows(page)).toHaveText([/legacy-erp/]);
+  });
+
+  test('keeps the page in the URL, and returns to the first page for a new search', async ({ page, replica }) => {
+    await replica.patch('vms.list', async (real, { cursor }) => ({
+      ...(await real()),
+      total: 10_000,
+      nextCursor: cursor ? null : 'worker-9',
+    }));
+    await resetAndGoTo(page, '/vms?state=running');
+    await page.getByRole('button', { name: 'Next' }).click();
+    await expect(page.getByText('Page 2 of 100')).toBeVisible();
+    await expect(getRows(page).first()).toContainText('worker-10');
+    await expect(page).toHaveURL(/after=worker-9$/);
+    await page.getByRole('searchbox').fill('web');
+    await expect(page).toHaveURL(/\?state=running&search=web$/);
+  });
+
+  test('shows the whole menu of the last row, and collapses the filters on a phone', async ({ page, vmsPage }) => {
+    await resetAndGoTo(page, '/vms');
+    await vmsPage.press('Actions for worker-16');
+    await expect(page.getByRole('group', { name: 'Power' })).toBeVisible();
+    for (const item of await page.getByRole('menuitem').all()) await expect(item).toBeInViewport({ ratio: 0.9 });
+    await page.keyboard.press('Escape');
+    await page.setViewportSize(NARROW_VIEWPORT);
+    await resetAndGoTo(page, '/vms');
+    await expect(page.getByRole('list', { name: 'VMs' }).getByRole('link', { name: 'web1' })).toBeInViewport();
+    await expect(page.getByLabel('State', { exact: true })).toBeHidden();
+    await vmsPage.press('Filters');
+    await expect(page.getByLabel('State', { exact: true })).toBeVisible();
+  });
+
+  test('sets and removes labels of the selected VMs, and keeps their other labels', async ({
+    page,
+    vmsPage,
+    replica,
+  }) => {
+    await resetAndGoTo(page, '/vms');
+    await select(page, 'worker-1', 'worker-2');
+    await selectBulkAction(page, 'Label…');
+    const labels = page.getByLabel('Labels to set');
+    await labels.fill('not a key');
+    await expect(page.getByRole('button', { name: 'Label 2 VMs' })).toBeDisabled();
+    await labels.fill('tier=gold, environment-');
+    await saveScreenshots(page, 'vm-bulk-labels');
+    await vmsPage.press('Label 2 VMs');
+    await vmsPage.press('Done');
+    const { items } = await replica.api.vms.list.query({ selector: 'tier=gold' });
+    expect(items.map(({ metadata }) => metadata.labels)).toEqual(Array(2).fill({ app: 'worker', tier: 'gold' }));
+  });
+
+  test('creates snapshots and backups of the selected VMs, and plans their protection', async ({
+    page,
+    vmsPage,
+    replica,
+  }) => {
+    await resetAndGoTo(page, '/vms');
+    await select(page, 'worker-3', 'worker-4', 'legacy-erp');
+    await selectBulkAction(page, 'Snapshot…');
+    await vmsPage.press('Snapshot 2 VMs');
+    await vmsPage.press('Done');
+    const getSnapshots = async () => (await replica.api.vms.get.query({ name: 'worker-4' })).status.snapshots;
+    await expect.poll(getSnapshots).toMatchObject([{ name: 'snapshot-1' }]);
+
+    const backups = await replica.spy('vmBackups.create');
+    await select(page, 'worker-5');
+    await selectBulkAction(page, 'Back up…');
+    await vmsPage.press('Back up 1 VM');
+    await vmsPage.press('Done');
+    expect(backups).toMatchObject([{ vm: 'worker-5' }]);
+
+    await select(page, 'worker-6', 'worker-7');
+    await vmsPage.press('Protect…');
+    await expect(page.getByRole('list', { name: 'Plan' })).toContainText(/worker-6.*worker-7/);
+  });
+
+  test('reboots the selected VMs that are running, and lists a VM that was rejected', async ({
+    page,
+    vmsPage,
+    replica,
+  }) => {
+    await replica.patch('vms.reboot', (real, { name }) => {
+      if (name === 'worker-9') throw new AppError('VM_BUSY', { message: 'VM worker-9 is being migrated' });
+      return real();
+    });
+    await resetAndGoTo(page, '/vms');
+    await select(page, 'build1', 'worker-8', 'worker-9');
+    await selectBulkAction(page, 'Reboot…');
+    await vmsPage.press('Reboot 2 VMs');
+    await expect(page.getByRole('alert').filter({ hasText: '1 of 2 VMs rebooting' })).toBeVisible();
+    await expect(page.getByRole('list', { name: 'Failed' })).toContainText('VM worker-9 is being migrated');
+  });
+
+  test('migrates, powers off and starts the selected VMs, and deletes them after "delete" is typed', async ({
+    page,
+    vmsPage,
+  }) => {
+    await resetAndGoTo(page, '/vms?search=worker-10');
+    const selectAll = () => page.getByLabel('Select all 1 listed').check();
+    const finish = async (verb: string, expected: RegExp) => {
+      await vmsPage.press(`${verb} 1 VM`);
+      await vmsPage.press('Done');
+      await expect(getRows(page)).toHaveText([expected]);
+      await expect(getRows(page).getByRole('button', { name: /…$/ })).toHaveCount(0);
+      await selectAll();
+    };
+    await selectAll();
+    await selectBulkAction(page, 'Power off…');
+    await finish('Power off', /stopped/);
+    await selectBulkAction(page, 'Migrate…');
+    await finish('Migrate', /host-[12]/);
+    await vmsPage.press('Start…');
+    await finish('Start', /running/);
+    await selectBulkAction(page, 'Delete…');
+    await vmsPage.confirm('delete', 'Delete 1 VM');
+    await vmsPage.press('Done');
+    await expect(page.getByText('No VMs match the filters')).toBeVisible();
   });
 });

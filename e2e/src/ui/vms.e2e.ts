@@ -73,12 +73,13 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     const user = await page.getByLabel('User', { exact: true }).inputValue();
     const password = await page.getByLabel('Password', { exact: true }).inputValue();
     // Place the VM on the replica that serves the dashboard, so that a later test can interrupt both at once.
-    await page.getByLabel('Node', { exact: true }).selectOption(replica.name);
-    await page.getByLabel('vCPUs').fill('255');
+    await page.getByText('Advanced options').click();
+    await page.getByLabel('Host', { exact: true }).selectOption(replica.name);
+    await page.getByLabel('vCPUs', { exact: true }).fill('255');
     await page.getByLabel('Disk (GiB)').fill('60000');
-    await expect(page.getByText(/No node has more than .* No storage pool has more than/)).toBeVisible();
+    await expect(page.getByText(/No host has more than .* No storage pool has more than/)).toBeVisible();
     await saveScreenshot(page, 'first-machine-too-large');
-    await page.getByLabel('vCPUs').fill('1');
+    await page.getByLabel('vCPUs', { exact: true }).fill('1');
     await page.getByLabel('Disk (GiB)').clear();
     await vmsPage.press('Create and start');
     await expect(page.getByRole('heading', { level: 1, name: VM_NAME })).toBeVisible(guestWait);
@@ -100,7 +101,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
   });
 
   test('shows the VNC console, which accepts keyboard input', async ({ page, vmsPage, problems }) => {
-    await vmsPage.openTab('VNC console');
+    await page.getByRole('radio', { name: 'VNC' }).click();
     await expect.poll(vmsPage.countNonBlackPixels, guestWait).toBeGreaterThan(0);
     const before = await vmsPage.countNonBlackPixels();
     await vmsPage.vncConsole.click();
@@ -108,13 +109,14 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     // The margin ensures that a blinking cursor alone does not pass the test.
     await expect.poll(vmsPage.countNonBlackPixels, guestWait).toBeGreaterThan(before + 200);
     await saveScreenshot(page, 'first-machine-screen');
+    await page.getByRole('radio', { name: 'Serial' }).click();
     await vmsPage.openTab('Summary');
     // The history requires Node.js 24, and stores its first values after a full minute.
     const hasHistory = Number.parseInt(process.versions.node, 10) >= 24;
     const metrics = page.getByRole('region', { name: 'Metrics' });
-    await expect(metrics).toContainText(hasHistory ? /Usage: average [\d.]+%/ : 'history is off', guestWait);
+    await expect(metrics).toContainText(hasHistory ? /CPU usage[\d.]+%/ : 'history is off', guestWait);
     await saveScreenshot(page, 'first-machine-figures');
-    await vmsPage.openTab('Serial console');
+    await vmsPage.openTab('Console');
     await expectSameShell(vmsPage, 'again');
     expect(problems).toEqual([]);
   });
@@ -127,7 +129,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     const host = cluster.replica(0);
     const before = listQemuProcesses(cluster);
     await host.kill();
-    await expect(page.getByText(`Waiting for host ${host.name}`)).toBeVisible(guestWait);
+    await expect(page.getByText(`Waiting for ${host.name}`)).toBeVisible(guestWait);
     await saveScreenshot(page, 'first-machine-host-away');
     host.start();
     await expectSameShell(vmsPage, 'back');
@@ -136,7 +138,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
 
   test('live-migrates the VM, and reconnects the console to the new node', async ({ page, vmsPage, cluster }) => {
     await vmsPage.press('Migrate…');
-    await page.getByRole('dialog').getByLabel('Node', { exact: true }).selectOption('quorate-2');
+    await page.getByRole('dialog').getByLabel('Host', { exact: true }).selectOption('quorate-2');
     await page.getByLabel('Bandwidth limit (MiB/s)').fill('15');
     await vmsPage.press('Migrate');
     await expect(page.getByText(/Copying memory: about .* left at/).first()).toBeVisible(guestWait);
@@ -161,7 +163,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await vmsPage.press('Create backup');
     await expect(page.getByRole('table', { name: 'Backups' })).toContainText(/(?<!not )verified/, guestWait);
     await saveScreenshot(page, 'first-machine-backups');
-    await vmsPage.openTab('Serial console');
+    await vmsPage.openTab('Console');
   });
 
   test('shares the serial console with a CLI session through a third replica', async ({ vmsPage, cluster }) => {
@@ -188,7 +190,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     expect(listQemuProcesses(cluster)).toEqual([]);
     await vmsPage.press('Start');
     await expect(vmsPage.state).toHaveText('running', guestWait);
-    await vmsPage.openTab('Summary');
+    await vmsPage.openTab('Hardware');
     await page.getByText('Technical details').click();
     await expect(page.getByText('Converged: true')).toBeVisible(guestWait);
   });

@@ -18,7 +18,11 @@ export const setRequestWarnings = (queryClient: QueryClient, name: string, warni
 
 /** Replaces the warnings of the resource that a response names. */
 export const reportResponseWarnings = (queryClient: QueryClient, response: unknown): void => {
-  const { name, warnings = [] } = (response ?? {}) as { readonly name?: string; readonly warnings?: readonly Warning[] };
+  const { name, warnings = [] } = (response ?? {}) as {
+    readonly name?: string;
+    readonly warnings?: readonly Warning[];
+  };
   // Some responses have warnings that are plain text, which their own pages show.
-  if (name !== undefined && warnings.every(({ code }) => code !== undefined)) setRequestWarnings(queryClient, name, warnings);
+  if (name !== undefined && warnings.every(({ code }) => code !== undefined))
+    setRequestWarnings(queryClient, name, warnings);
 };

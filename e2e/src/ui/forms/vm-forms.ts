@@ -37,7 +37,6 @@ const buildOvaFile = (dir: string) => {
 const SAVE_VM = { submit: 'Save', procedure: 'vms.update' };
 
 export const VM_FORMS: readonly FormCase[] = [
-  onVm('edited', { form: 'vms/EditDialog', open: byButton('Edit…'), fields: { 'Memory (MiB)': '32' }, ...SAVE_VM }),
   onVm('sized', {
     form: 'vms/SizeDialog',
     tab: 'hardware',
@@ -47,6 +46,7 @@ export const VM_FORMS: readonly FormCase[] = [
   }),
   onVm('settings', {
     form: 'vms/SettingsDialog',
+    tab: 'hardware',
     open: byButton('Change settings…'),
     fields: { 'Start order': '50' },
     ...SAVE_VM,
@@ -55,7 +55,7 @@ export const VM_FORMS: readonly FormCase[] = [
     form: 'vms/RulesDialog',
     tab: 'placement',
     open: byButton('Edit rules…'),
-    fields: { 'Preferred node labels': 'zone=a' },
+    fields: { 'Preferred host labels': 'zone=a' },
     ...SAVE_VM,
   }),
   onVm('labeled', {

@@ -1,5 +1,6 @@
 'use client';
 
+import { useSearchParams } from 'next/navigation';
 import type { ReactNode } from 'react';
 import { Announcer } from '../../components/announcer';
 import { ClockProvider } from '../../components/clock';
@@ -10,7 +11,6 @@ import { ReloadNotice } from './reload-notice';
 import { ServingNotice } from './serving-notice';
 import { ShellHeader } from './shell-header';
 import { useAnnouncement } from './use-announcement';
-import { useSearchParams } from 'next/navigation';
 
 type AppShellProps = {
   /** The path of the current page. */

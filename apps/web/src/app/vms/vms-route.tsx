@@ -9,13 +9,13 @@ import { vmPagePath } from '../../components/compute-components';
 import { LoadingBoundary } from '../../components/lazy-dialog';
 import { lazyVmCharts } from '../../features/metrics/lazy-vm-charts';
 import { type CreatedVm, CreateVmPage } from '../../features/vms/create-vm-page';
+import { VmSwitcher } from '../../features/vms/vm-switcher';
 import { VmView } from '../../features/vms/vm-view';
 import { AddVmButtons, VmsPanel } from '../../features/vms/vms-panel';
 import { navigate, replaceQuery } from '../../lib/navigate';
 import { ProjectScope, useFollowProject, useProject, useRoles } from '../../lib/project-context';
 import { Empty } from '../../ui/empty';
 import { AppFrame } from '../app-frame';
-import { VmSwitcher } from '../../features/vms/vm-switcher';
 
 const charts: Parameters<typeof VmView>[0]['charts'] = (vm) => (
   <LoadingBoundary>
@@ -55,7 +55,9 @@ export const VmsRoute = () => {
         {() => <VmsPanel key={selected} />}
       </AppFrame>
     );
-  const view = <VmView key={name} name={name} createdVm={createdVm?.name === name ? createdVm : null} charts={charts} />;
+  const view = (
+    <VmView key={name} name={name} createdVm={createdVm?.name === name ? createdVm : null} charts={charts} />
+  );
   return (
     <ProjectScope value={project}>
       <AppFrame title={name} ownHeading>

@@ -72,14 +72,4 @@ const scrollIntoView = (element: HTMLElement | null): void => element?.scrollInt
 /** The name of a VM, a storage pool, a network or a snapshot. */
 export const NameField = <Values extends FieldValues, Input>(
   props: FieldProps<Values, Input> & { readonly label?: string },
-) => (
-  <FormText
-    label="Name"
-    mono
-    required
-    autoComplete="off"
-    autoCapitalize="none"
-    spellCheck={false}
-    {...props}
-  />
-);
+) => <FormText label="Name" mono required autoComplete="off" autoCapitalize="none" spellCheck={false} {...props} />;

@@ -1,6 +1,7 @@
 'use client';
 
 import { useId, useState } from 'react';
+import { Help } from '../../components/help';
 import { formatClock, formatDate } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { timeZonePreference } from '../../lib/time-zone';
@@ -9,7 +10,6 @@ import { type Chart, summarizeChart, type TableRow, tabulate } from './chart-ser
 import { LineChart } from './line-chart';
 import { getLineStyle } from './line-styles';
 import type { Mark } from './marks';
-import { Help } from '../../components/help';
 
 const TABLE_ROWS = 30;
 
@@ -61,7 +61,10 @@ export const ChartFigure = ({ chart, range, onZoom, isTable, marks }: ChartFigur
         <div className="relative mt-auto">
           <LineChart chart={chart} range={range} zone={zone} marks={marks} onPoint={setIndex} onZoom={onZoom} />
           {hoveredTime !== undefined && (
-            <span aria-hidden className="pointer-events-none absolute -top-1 right-0 bg-surface text-xs text-faint tabular-nums">
+            <span
+              aria-hidden
+              className="pointer-events-none absolute -top-1 right-0 bg-surface text-xs text-faint tabular-nums"
+            >
               {formatTime(hoveredTime)}
               {zone === 'utc' && ' UTC'}, {chart.pointLabel}
               {hoveredPeaks.length > 0 && `, peak ${chart.format(Math.max(...hoveredPeaks))}`}

@@ -2,9 +2,11 @@
 
 import { ChartNoAxesCombined, Table } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
+import { Help } from '../../components/help';
 import { ListState } from '../../components/list-state';
 import { capitalize, formatSpan } from '../../lib/format';
 import { Empty } from '../../ui/empty';
+import { IconButton } from '../../ui/icon-button';
 import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 import { ChartFigure } from './chart-figure';
@@ -15,8 +17,6 @@ import { PRESETS, type Preset, toInterval, toWholeMinutes } from './period';
 import { PeriodForm } from './period-form';
 import type { Marks } from './use-marks';
 import type { PeriodState } from './use-period';
-import { Help } from '../../components/help';
-import { IconButton } from '../../ui/icon-button';
 
 type HistoryPanelProps = PeriodState & {
   readonly title: string;
@@ -106,7 +106,7 @@ export const HistoryPanel = (props: HistoryPanelProps) => {
                 key={chart.id}
                 chart={{ ...chart, isPast: !isPreset }}
                 range={range}
-isTable={isTable}
+                isTable={isTable}
                 marks={marks?.marks}
                 onZoom={([from, to]) => setPeriod(toWholeMinutes({ fromMs: from * 1000, toMs: to * 1000 }))}
               />

@@ -5,6 +5,7 @@ import type { HistoryUnit, VmMetricId } from '@quorate/core/api/history-metrics'
 import { useQuery } from '@tanstack/react-query';
 import { useMemo } from 'react';
 import { LINK_CLASSES, vmPagePath } from '../../components/compute-components';
+import { Help } from '../../components/help';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
@@ -18,7 +19,6 @@ import { buildHistoryCharts, HOST_CHARTS } from './history-series';
 import { type Period, toPeriodInput, withPeriod } from './period';
 import { useMarks } from './use-marks';
 import { PERIOD_QUERY, usePeriod } from './use-period';
-import { Help } from '../../components/help';
 
 type BusyVm = BusiestVmsOutput['vms'][number];
 
@@ -55,7 +55,11 @@ export const HostCharts = ({ name }: { readonly name: string }) => {
         {...{ query, charts, marks, period, setPeriod }}
       />
       {!busiest.data?.offReason && (
-        <Panel title="Busiest VMs" note={<Help topic="the busiest VMs" text="Averages in the time range of the graphs, ranked by total use." />} flush>
+        <Panel
+          title="Busiest VMs"
+          note={<Help topic="the busiest VMs" text="Averages in the time range of the graphs, ranked by total use." />}
+          flush
+        >
           <ListState
             query={busiest}
             subject="The busiest VMs"
@@ -92,7 +96,7 @@ const buildColumns = (period: Period): Column<BusyVm>[] => [
             {name}
           </PageLink>
         )}
-</span>
+      </span>
     ),
   },
   ...RANKINGS.map(
@@ -103,7 +107,7 @@ const buildColumns = (period: Period): Column<BusyVm>[] => [
         values === undefined ? (
           <span className="text-faint">no data</span>
         ) : (
-<span title={`Maximum: ${UNITS[unit].format(values.maximum)}`}>{UNITS[unit].format(values.average)}</span>
+          <span title={`Maximum: ${UNITS[unit].format(values.maximum)}`}>{UNITS[unit].format(values.average)}</span>
         ),
     }),
   ),

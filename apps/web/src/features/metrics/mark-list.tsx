@@ -9,7 +9,7 @@ import type { Marks } from './use-marks';
 export const MarkList = ({ marks, notes }: Marks) =>
   (marks.length > 0 || notes.length > 0) && (
     <details className="border-t border-line px-4 py-1 text-xs">
-<summary className="w-fit rounded-sm py-1 text-soft select-none">Events ({marks.length})</summary>
+      <summary className="w-fit rounded-sm py-1 text-soft select-none">Events ({marks.length})</summary>
       {marks.length > 0 && (
         <ul
           aria-label="Marked in the charts"

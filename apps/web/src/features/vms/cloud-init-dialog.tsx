@@ -115,11 +115,7 @@ export const CloudInitFileFields = () => {
         disabled={hasChosenFile}
         hint="Ignition and Talos configurations also work. The text cannot be shown again."
       />
-      <FileField
-        label="User data file"
-        accept=""
-        onFile={(file) => void chooseFile(file)}
-      />
+      <FileField label="User data file" accept="" onFile={(file) => void chooseFile(file)} />
       <FieldError message={formState.errors.userDataBase64?.message} />
       <FormTextArea
         control={control}

@@ -12,22 +12,22 @@ import { Code, vmPagePath } from '../../components/compute-components';
 import { usePreloadDialogs } from '../../components/lazy-dialog';
 import { usePageContext } from '../../components/page-context';
 import { createLazyComponent } from '../../lib/lazy-component';
+import { toHref } from '../../lib/navigate';
 import { useRoles } from '../../lib/project-context';
+import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
 import { CopyButton } from '../../ui/copy-button';
 import { Empty } from '../../ui/empty';
 import { IconButton } from '../../ui/icon-button';
 import { Panel } from '../../ui/panel';
+import { Segmented } from '../../ui/segmented';
 import { StatusLabel } from '../../ui/status-label';
 import type { CreatedVm } from './create-vm-page';
 import { isOff, isUnreported } from './describe-vm';
 import type { SerialConsole } from './serial-console';
 import type { ConsoleConnection } from './use-console';
 import type { VncConsole, VncConsoleHandle } from './vnc-console';
-import { toHref } from '../../lib/navigate';
-import { useQueryParams } from '../../lib/use-query-params';
-import { Segmented } from '../../ui/segmented';
 
 const lazySerialConsole = createLazyComponent<ComponentProps<typeof SerialConsole>>(() =>
   import('./serial-console').then((file) => file.SerialConsole),
@@ -203,7 +203,7 @@ const Console = ({ vm, kind, isWindow, signIn, controls }: ConsoleViewProps) => 
         tabIndex={-1}
         className="rounded-b-xl px-4 py-2 text-xs text-faint focus-visible:-outline-offset-2"
       >
-Press <Code>Ctrl ]</Code> to release the keyboard.
+        Press <Code>Ctrl ]</Code> to release the keyboard.
       </p>
     </Panel>
   );
@@ -222,8 +222,6 @@ export const GuestCredentials = ({ user, password }: NonNullable<CreatedVm['sign
       <KeyRound aria-hidden className="size-4 text-faint" /> Sign in as <Code>{user}</Code> with the password{' '}
       <Code>{password}</Code>
       <CopyButton text={password} description="the password" />
-      <span className="text-xs text-soft">
-        Save this password now. It cannot be shown again.
-      </span>
+      <span className="text-xs text-soft">Save this password now. It cannot be shown again.</span>
     </p>
   );

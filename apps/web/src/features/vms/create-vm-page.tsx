@@ -208,18 +208,23 @@ const CreateVmForm = (props: FormProps) => {
         isBlocked={disabledReason !== null || create.isPending}
         onSubmit={(input) => create.mutate(withFullName(input, qualify))}
       >
-<div className="min-w-0 rounded-xl border border-line bg-surface shadow-panel">
-<div className="grid items-start gap-3 px-4 py-3 sm:auto-cols-fr sm:grid-flow-col">
-{projectField}
-<NameField control={form.control} name="name" />
-<NetworkField index={0} />
-</div>
-<ImageSection choices={choices} />
-<SizeSection />
-{supportsCloudInit(image) && <AccessSection />}
-<ProtectionSection project={project} draft={draft} haProblem={haProblem} onCreatePolicy={() => setIsPolicyOpen(true)} />
-<AdvancedSections choices={choices} image={image} draft={draft} />
-</div>
+        <div className="min-w-0 rounded-xl border border-line bg-surface shadow-panel">
+          <div className="grid items-start gap-3 px-4 py-3 sm:auto-cols-fr sm:grid-flow-col">
+            {projectField}
+            <NameField control={form.control} name="name" />
+            <NetworkField index={0} />
+          </div>
+          <ImageSection choices={choices} />
+          <SizeSection />
+          {supportsCloudInit(image) && <AccessSection />}
+          <ProtectionSection
+            project={project}
+            draft={draft}
+            haProblem={haProblem}
+            onCreatePolicy={() => setIsPolicyOpen(true)}
+          />
+          <AdvancedSections choices={choices} image={image} draft={draft} />
+        </div>
         <SummaryPanel disabledReason={disabledReason} mutation={create}>
           <CreateVmSummary draft={draft} image={image} project={project} haProblem={haProblem} />
         </SummaryPanel>
@@ -230,24 +235,39 @@ const CreateVmForm = (props: FormProps) => {
   );
 };
 
-type AdvancedProps = Pick<FormProps, 'choices'> & { readonly image: LabeledChoice | undefined; readonly draft: VmDraft };
+type AdvancedProps = Pick<FormProps, 'choices'> & {
+  readonly image: LabeledChoice | undefined;
+  readonly draft: VmDraft;
+};
 
 /** `Form` expands these sections if one of their fields is invalid. */
 const AdvancedSections = ({ choices, image, draft }: AdvancedProps) => {
   const { control } = useFormContext<VmDraft>();
   return (
     <details className="border-t border-line">
-      <summary className="rounded-b-xl px-4 py-2.5 font-medium text-accent select-none focus-visible:-outline-offset-2">Advanced options</summary>
+      <summary className="rounded-b-xl px-4 py-2.5 font-medium text-accent select-none focus-visible:-outline-offset-2">
+        Advanced options
+      </summary>
       <LabelsSection />
       <DisksSection choices={choices} />
       <Section title="NICs">
         <NicFields omitsFirstNetwork />
-        {supportsCloudInit(image) && <FormCheckbox control={control} name="forwardSsh">Publish SSH on a free port of the host</FormCheckbox>}
+        {supportsCloudInit(image) && (
+          <FormCheckbox control={control} name="forwardSsh">
+            Publish SSH on a free port of the host
+          </FormCheckbox>
+        )}
       </Section>
       <DevicesSection />
       <PlacementSection draft={draft} />
-      {supportsUserData(image) && <Section title="Cloud-init"><CloudInitFileFields /></Section>}
-      <Section title="Settings"><SettingFields isNew /></Section>
+      {supportsUserData(image) && (
+        <Section title="Cloud-init">
+          <CloudInitFileFields />
+        </Section>
+      )}
+      <Section title="Settings">
+        <SettingFields isNew />
+      </Section>
     </details>
   );
 };

@@ -8,10 +8,10 @@ import { toMatchingLabels } from '@quorate/core/resources/label-selector';
 import type { Labels } from '@quorate/core/resources/metadata';
 import { Plus } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
-import { Help } from '../../components/help';
 import { ReadFailure } from '../../components/failure-notice';
 import { FieldError } from '../../components/form/fields';
 import { toLabels, toLabelText } from '../../components/form/label-draft';
+import { Help } from '../../components/help';
 import { usePageContext } from '../../components/page-context';
 import { useAllowedPools, useLoadBalancers, useSecurityGroups, useVmBackupPolicies } from '../../lib/compute-queries';
 import { describeTiming } from '../../lib/describe-timing';
@@ -40,7 +40,21 @@ export const ProtectionSection = ({ project, draft, haProblem, onCreatePolicy }:
   const query = useVmBackupPolicies();
   const policies = query.data?.items.filter(({ metadata }) => metadata.project === project);
   return (
-<Section title="Protection" note={<span className="-my-1 ml-auto"><Button size="small" icon={Plus} disabledReason={disabledReasonFor('developer', project)} onClick={onCreatePolicy}>Create backup policy…</Button></span>}>
+    <Section
+      title="Protection"
+      note={
+        <span className="-my-1 ml-auto">
+          <Button
+            size="small"
+            icon={Plus}
+            disabledReason={disabledReasonFor('developer', project)}
+            onClick={onCreatePolicy}
+          >
+            Create backup policy…
+          </Button>
+        </span>
+      }
+    >
       <HaCheckbox draft={draft} problem={haProblem} />
       <div role="group" aria-label="Backup" className="flex flex-col gap-2 empty:hidden">
         <ReadFailure error={query.error} subject="The backup policies" hasStaleData={policies !== undefined} />
@@ -63,13 +77,13 @@ const HaCheckbox = ({ draft, problem }: { readonly draft: VmDraft; readonly prob
   const description = ha && pool !== undefined ? describeFencing(pool) : 'HA stores the disks in a shared pool.';
   return (
     <>
-<div className="flex items-start gap-1">
-<Checkbox checked={ha} disabled={problem !== null && !ha} onChange={(isChecked) => setValue('ha', isChecked)}>
-High availability: restart the VM if its host fails
-{problem && !ha && <span className="block text-xs text-soft">{problem}</span>}
-</Checkbox>
-<Help topic="high availability" text={description} to="guides/vm-high-availability" />
-</div>
+      <div className="flex items-start gap-1">
+        <Checkbox checked={ha} disabled={problem !== null && !ha} onChange={(isChecked) => setValue('ha', isChecked)}>
+          High availability: restart the VM if its host fails
+          {problem && !ha && <span className="block text-xs text-soft">{problem}</span>}
+        </Checkbox>
+        <Help topic="high availability" text={description} to="guides/vm-high-availability" />
+      </div>
       <FieldError message={(ha && problem) || undefined} />
     </>
   );

@@ -7,8 +7,8 @@ import { MAX_DISKS } from '@quorate/core/vms/vm';
 import { Plus, X } from 'lucide-react';
 import { type ReactNode, useId } from 'react';
 import { useFieldArray, useFormContext } from 'react-hook-form';
-import { Help } from '../../components/help';
 import { FormCheckboxList, FormSelect, FormText, FormTextArea } from '../../components/form/fields';
+import { Help } from '../../components/help';
 import { useAllowedPools, useDevices, useSavedSshKeys } from '../../lib/compute-queries';
 import { useProject } from '../../lib/project-context';
 import { Button } from '../../ui/button';
@@ -33,7 +33,9 @@ export const Section = ({ title, note, children }: SectionProps) => {
   return (
     <section aria-labelledby={headingId} className="flex flex-col gap-2 border-t border-line px-4 py-3">
       <div className="flex items-center gap-2">
-        <h2 id={headingId} className="font-semibold">{title}</h2>
+        <h2 id={headingId} className="font-semibold">
+          {title}
+        </h2>
         {note}
       </div>
       {children}
@@ -44,15 +46,12 @@ export const Section = ({ title, note, children }: SectionProps) => {
 export const LabelsSection = () => {
   const { control } = useFormContext<VmDraft>();
   return (
-    <Section title="Metadata" note={<Help topic="metadata" text="Security groups, load balancers and backup policies select VMs by label." />}>
+    <Section
+      title="Metadata"
+      note={<Help topic="metadata" text="Security groups, load balancers and backup policies select VMs by label." />}
+    >
       <div className="grid items-start gap-3 sm:grid-cols-2">
-        <FormTextArea
-          control={control}
-          name="labels"
-          label="Labels"
-          rows={3}
-placeholder={'app=web\nenv=production'}
-        />
+        <FormTextArea control={control} name="labels" label="Labels" rows={3} placeholder={'app=web\nenv=production'} />
         <FormText control={control} name="description" label="Description" placeholder="Optional" autoComplete="off" />
       </div>
     </Section>
@@ -141,11 +140,21 @@ export const AccessSection = () => {
   const savedNames = (useSavedSshKeys().data?.keys ?? []).map(({ name }) => name);
   const text = { control, mono: true, autoComplete: 'off', autoCapitalize: 'none', spellCheck: false } as const;
   return (
-    <div role="group" aria-label="Login" className="grid grid-cols-2 items-start gap-3 border-t border-line px-4 py-3 sm:grid-cols-4">
+    <div
+      role="group"
+      aria-label="Login"
+      className="grid grid-cols-2 items-start gap-3 border-t border-line px-4 py-3 sm:grid-cols-4"
+    >
       <FormText {...text} name="user" label="User" />
       <FormText {...text} name="password" label="Password" maxLength={128} />
       <div className="col-span-2">
-        <FormTextArea control={control} name="sshKeys" label="SSH keys" rows={1} placeholder={savedNames.length === 0 ? 'ssh-ed25519 AAAA…' : `Your saved keys: ${savedNames.join(', ')}`} />
+        <FormTextArea
+          control={control}
+          name="sshKeys"
+          label="SSH keys"
+          rows={1}
+          placeholder={savedNames.length === 0 ? 'ssh-ed25519 AAAA…' : `Your saved keys: ${savedNames.join(', ')}`}
+        />
       </div>
     </div>
   );
@@ -159,13 +168,23 @@ export const PlacementSection = ({ draft }: { readonly draft: VmDraft }) => {
     ? 'Automatic (shared pool with the most free space)'
     : "Default (the host's local pool)";
   return (
-    <Section title="Placement" note={<Help topic="placement" text="Enter one label selector per line." to="guides/vm-migration#vm-placement" />}>
+    <Section
+      title="Placement"
+      note={<Help topic="placement" text="Enter one label selector per line." to="guides/vm-migration#vm-placement" />}
+    >
       <PlacementFields defaultPoolLabel={defaultPool ? `Default (${defaultPool.metadata.name})` : fallbackLabel} />
       <div className="grid items-start gap-3 sm:grid-cols-2">
         {PLACEMENT_RULES.map(([name, label, placeholder]) => (
           <FormTextArea key={name} control={control} name={`placement.${name}`} {...{ label, placeholder }} rows={1} />
         ))}
-        <FormText control={control} name="spread" label="Keep apart from VMs" mono autoComplete="off" placeholder="web-1, web-2" />
+        <FormText
+          control={control}
+          name="spread"
+          label="Keep apart from VMs"
+          mono
+          autoComplete="off"
+          placeholder="web-1, web-2"
+        />
       </div>
     </Section>
   );

@@ -9,8 +9,8 @@ import { FormSelect, FormText } from '../../components/form/fields';
 import { OsLogo } from '../../components/os-logo';
 import { PageLink } from '../../components/page-link';
 import { useAllowedPools, useNodes } from '../../lib/compute-queries';
-import { Section } from './create-vm-sections';
 import { SelectField } from '../../ui/select-field';
+import { Section } from './create-vm-sections';
 import { groupImageChoices, type LabeledChoice } from './image-choices';
 import { getImageDefaults, getOvercommitWarnings, type VmDraft } from './vm-draft';
 import { SizeFields } from './vm-fields';
@@ -40,7 +40,11 @@ export const ImageSection = ({ choices }: { readonly choices: readonly LabeledCh
         for (const field of fields) setValue(field, defaults[field]);
     setValue('image', name);
   };
-  const options = selected?.choices.map(({ name, label, needsDownload }) => ({ value: name, label: needsDownload ? `${label} (downloaded on first use)` : label })) ?? [];
+  const options =
+    selected?.choices.map(({ name, label, needsDownload }) => ({
+      value: name,
+      label: needsDownload ? `${label} (downloaded on first use)` : label,
+    })) ?? [];
   const addImage = (
     <PageLink href="/images?new=1" className={`ml-auto text-xs ${LINK_CLASSES}`}>
       Add a custom image
@@ -48,50 +52,54 @@ export const ImageSection = ({ choices }: { readonly choices: readonly LabeledCh
   );
   return (
     <Section title="Operating system" note={addImage}>
-<div role="radiogroup" aria-label="Boot source" className="grid grid-cols-2 gap-1.5 sm:grid-cols-[repeat(auto-fill,minmax(9.5rem,1fr))]">
-          {tiles.map((tile) => {
-            const shown = tile === selected ? image : tile.choices[0];
-            return (
-              <Tile
-                key={tile.id}
-                group={group}
-                label={tile.label}
-                detail={shown?.detail ?? 'No ISO image yet'}
-                icon={<OsLogo image={tile.logo} isIso={tile.id === 'iso'} className="size-6" />}
-                isChecked={tile === selected}
-                onSelect={shown && (() => select(shown.name))}
-              />
-            );
-          })}
-          <Tile
-            group={group}
-            label="Empty disk"
-            detail="No system"
-            icon={<OsLogo image={null} className="size-6" />}
-            isChecked={image === undefined}
-            onSelect={() => select('')}
-          />
-        </div>
-        {image !== undefined && selected?.selectLabel && (
-          <div className="grid items-start gap-3 sm:grid-cols-2">
-            <SelectField
-              label={selected.selectLabel}
-              size="normal"
-              options={options}
-              value={image.name}
-              onValue={select}
+      <div
+        role="radiogroup"
+        aria-label="Boot source"
+        className="grid grid-cols-2 gap-1.5 sm:grid-cols-[repeat(auto-fill,minmax(9.5rem,1fr))]"
+      >
+        {tiles.map((tile) => {
+          const shown = tile === selected ? image : tile.choices[0];
+          return (
+            <Tile
+              key={tile.id}
+              group={group}
+              label={tile.label}
+              detail={shown?.detail ?? 'No ISO image yet'}
+              icon={<OsLogo image={tile.logo} isIso={tile.id === 'iso'} className="size-6" />}
+              isChecked={tile === selected}
+              onSelect={shown && (() => select(shown.name))}
             />
-            {image.format === 'iso' && (
-              <FormSelect
-                control={control}
-                name="secondIso"
-                label="Second CD drive"
-                options={[{ value: '', label: 'Empty' }, ...options]}
-              />
-            )}
-          </div>
-        )}
-</Section>
+          );
+        })}
+        <Tile
+          group={group}
+          label="Empty disk"
+          detail="No system"
+          icon={<OsLogo image={null} className="size-6" />}
+          isChecked={image === undefined}
+          onSelect={() => select('')}
+        />
+      </div>
+      {image !== undefined && selected?.selectLabel && (
+        <div className="grid items-start gap-3 sm:grid-cols-2">
+          <SelectField
+            label={selected.selectLabel}
+            size="normal"
+            options={options}
+            value={image.name}
+            onValue={select}
+          />
+          {image.format === 'iso' && (
+            <FormSelect
+              control={control}
+              name="secondIso"
+              label="Second CD drive"
+              options={[{ value: '', label: 'Empty' }, ...options]}
+            />
+          )}
+        </div>
+      )}
+    </Section>
   );
 };
 
@@ -103,7 +111,10 @@ export const SizeSection = () => {
   const matching = SIZE_PRESETS.find(
     (size) => size.cpus === Number(cpus) && size.memoryGib * 1024 === Number(memoryMib),
   );
-  const presets = SIZE_PRESETS.map(({ label, cpus, memoryGib }) => ({ value: label, label: `${label} (${cpus} vCPU, ${memoryGib} GiB)` }));
+  const presets = SIZE_PRESETS.map(({ label, cpus, memoryGib }) => ({
+    value: label,
+    label: `${label} (${cpus} vCPU, ${memoryGib} GiB)`,
+  }));
   const select = (label: string): void => {
     const preset = SIZE_PRESETS.find((size) => size.label === label);
     if (preset === undefined) return;
@@ -112,9 +123,23 @@ export const SizeSection = () => {
   };
   return (
     <div className="grid grid-cols-2 items-start gap-x-3 gap-y-2 border-t border-line px-4 py-3 sm:grid-cols-4">
-      <SelectField label="Size" size="normal" options={matching ? presets : [{ value: '', label: 'Custom' }, ...presets]} value={matching?.label ?? ''} onValue={select} />
+      <SelectField
+        label="Size"
+        size="normal"
+        options={matching ? presets : [{ value: '', label: 'Custom' }, ...presets]}
+        value={matching?.label ?? ''}
+        onValue={select}
+      />
       <SizeFields />
-      <FormText control={control} name="diskGib" label="Disk (GiB)" type="number" min={0.001} step="any" placeholder="Image size" />
+      <FormText
+        control={control}
+        name="diskGib"
+        label="Disk (GiB)"
+        type="number"
+        min={0.001}
+        step="any"
+        placeholder="Image size"
+      />
       <p role="status" className="col-span-full text-xs text-warning empty:hidden">
         {getOvercommitWarnings({ cpus, diskGib }, capacity).join(' ')}
       </p>

@@ -78,9 +78,7 @@ export const MigrateDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClo
         inputMode="decimal"
       />
       <p className="text-soft">
-        {staysOnSharedPool
-          ? "The disks stay in the shared pool."
-          : "The disks will be copied."}
+        {staysOnSharedPool ? 'The disks stay in the shared pool.' : 'The disks will be copied.'}
       </p>
       {error && <FailureNotice failure={toApiFailure(error)} errorTitle="The VM cannot be migrated now" />}
       {plan && !error && <MigrationPlan vms={[plan]} />}

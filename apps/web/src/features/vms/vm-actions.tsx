@@ -24,14 +24,16 @@ import {
   PowerOff,
   RotateCcw,
   RotateCw,
-  TextCursorInput,
+  ShieldCheck,
   Tags,
+  TextCursorInput,
   Trash2,
   Undo2,
 } from 'lucide-react';
 import { type ComponentProps, type ComponentType, useState } from 'react';
 import { ComputeFailure, JobNotice } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
+import { ProtectDialog } from '../../components/protect-dialog';
 import { useYamlView } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
@@ -45,8 +47,8 @@ import { SaveImageDialog } from './save-image-dialog';
 import { CloneDialog, DeleteDialog, ResizeDiskDialog, SnapshotDialog } from './vm-dialogs';
 import { MoveDialog, RenameDialog } from './vm-move-dialogs';
 import { PowerOffDialog, RebootDialog, ResetDialog, ShutdownDialog } from './vm-power-dialogs';
-import { AddNicDialog, HaDialog, SettingsDialog, SizeDialog, VmLabelsDialog } from './vm-value-dialogs';
 import { VmRequestWarnings } from './vm-request-warnings';
+import { AddNicDialog, HaDialog, SettingsDialog, SizeDialog, VmLabelsDialog } from './vm-value-dialogs';
 
 const DIALOGS = {
   shutdown: ShutdownDialog,
@@ -56,6 +58,9 @@ const DIALOGS = {
   size: SizeDialog,
   memory: (props: ComponentProps<typeof SizeDialog>) => <SizeDialog {...props} focusesMemory />,
   ha: HaDialog,
+  protect: ({ vm, onClose }: ComponentProps<typeof HaDialog>) => (
+    <ProtectDialog names={[vm.metadata.fullName]} onClose={onClose} />
+  ),
   labels: VmLabelsDialog,
   settings: SettingsDialog,
   addNic: AddNicDialog,
@@ -81,6 +86,7 @@ const ACTION_DISPLAY: Readonly<Record<VmAction, { readonly label: string; readon
   reboot: { label: 'Reboot…', icon: RotateCw },
   migrate: { label: 'Migrate…', icon: ArrowRightLeft },
   labels: { label: 'Edit labels…', icon: Tags },
+  protect: { label: 'Protect…', icon: ShieldCheck },
   revert: { label: 'Revert', icon: Undo2 },
   size: { label: 'Change size…', icon: Pencil },
   memory: { label: 'Change memory…', icon: Pencil },
@@ -125,7 +131,7 @@ const isEdit = (action: VmAction): action is (typeof EDITS)[number] => EDITS.som
 
 /** Returns why the VM's state does not allow an action, or null. */
 const getStateReason = (vm: Vm, action: VmAction): string | null => {
-  if (action === 'labels') return null;
+  if (action === 'labels' || action === 'protect') return null;
   if (isUpdate(action) || isEdit(action)) return getBlockedReason(vm, 'edit');
   return getBlockedReason(vm, action === 'backUp' ? 'snapshot' : action);
 };
@@ -136,7 +142,7 @@ const listOfferedActions = (vm: Vm): Readonly<Record<string, readonly VmAction[]
   const power = isOff(vm) ? 'start' : isPaused ? 'resume' : 'shutdown';
   return {
     Power: [power, 'reboot', ...(isPaused ? [] : (['pause'] as const)), 'reset', 'stop'],
-    Copies: ['snapshot', 'backUp', 'clone', 'saveImage'],
+    Data: ['protect', 'snapshot', 'backUp', 'clone', 'saveImage'],
     Configuration: ['size', 'resize', 'labels', 'cloudInit'],
     Manage: ['migrate', 'rename', 'move', vm.spec.deletionProtection ? 'unlock' : 'lock', 'delete'],
   };

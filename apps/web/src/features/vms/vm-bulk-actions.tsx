@@ -5,13 +5,25 @@
 import { canManageProject } from '@quorate/core/access/project-access';
 import type { Vm } from '@quorate/core/api/vms';
 import { ComputeNameSchema } from '@quorate/core/vms/vm';
-import { Archive, ArrowRightLeft, Camera, Play, Power, PowerOff, RotateCw, Tags, Trash2 } from 'lucide-react';
+import {
+  Archive,
+  ArrowRightLeft,
+  Camera,
+  Play,
+  Power,
+  PowerOff,
+  RotateCw,
+  ShieldCheck,
+  Tags,
+  Trash2,
+} from 'lucide-react';
 import { useState } from 'react';
 import type { BulkAction } from '../../components/bulk/bulk-action';
 import { BulkDialog } from '../../components/bulk/bulk-dialog';
 import type { Selection } from '../../components/bulk/selection';
 import { toLabels, validateLabelText } from '../../components/form/label-draft';
 import { usePageContext } from '../../components/page-context';
+import { ProtectDialog } from '../../components/protect-dialog';
 import { type ApiClient, useApi } from '../../lib/api-context';
 import { useRefreshCompute } from '../../lib/compute-queries';
 import { capitalizeSentence, formatCount } from '../../lib/format';
@@ -49,7 +61,13 @@ const parseLabelTerms = (text: string) =>
   text.split(/\s*,\s*/).map((term) => ({ line: term.replace(/^([^=]+)-$/, '$1'), isRemoved: /^[^=]+-$/.test(term) }));
 
 const validateLabelTerms = (text: string): string | null =>
-  text === '' ? 'Enter a label.' : validateLabelText(parseLabelTerms(text).map(({ line }) => line).join('\n'));
+  text === ''
+    ? 'Enter a label.'
+    : validateLabelText(
+        parseLabelTerms(text)
+          .map(({ line }) => line)
+          .join('\n'),
+      );
 
 const toLabelChanges = (text: string): Record<string, string | null> =>
   Object.fromEntries(
@@ -58,6 +76,7 @@ const toLabelChanges = (text: string): Record<string, string | null> =>
     ),
   );
 
+const NOT_POSSIBLE = 'This is not possible for any selected VM.';
 /** The first actions are buttons, and the others are in the menu. */
 const BUTTON_COUNT = 2;
 const ACTIONS: readonly VmBulkAction[] = [
@@ -163,6 +182,7 @@ export const VmBulkActions = ({ selection }: { readonly selection: Selection<Vm>
   const roles = useRoles();
   const disabledReason = usePageContext().disabledReasonFor('developer');
   const [request, setRequest] = useState<Request | null>(null);
+  const [protectedNames, setProtectedNames] = useState<readonly string[] | null>(null);
   const manageable = selection.selected.filter(({ metadata }) => canManageProject(roles, metadata.project));
   const offered = ACTIONS.filter(({ operation }) => roles.role !== 'member' || operation !== 'migrate');
   const items = offered.map((action) => {
@@ -172,7 +192,7 @@ export const VmBulkActions = ({ selection }: { readonly selection: Selection<Vm>
       label: `${verb}…`,
       icon,
       isDanger: operation === 'delete',
-      disabledReason: disabledReason ?? (vms.length === 0 ? 'This is not possible for any selected VM.' : null),
+      disabledReason: disabledReason ?? (vms.length === 0 ? NOT_POSSIBLE : null),
       onSelect: () => setRequest({ action, vms }),
     };
   });
@@ -186,9 +206,18 @@ export const VmBulkActions = ({ selection }: { readonly selection: Selection<Vm>
               {label}
             </Button>
           ))}
+          <Button
+            size="small"
+            icon={ShieldCheck}
+            disabledReason={disabledReason ?? (manageable.length === 0 ? NOT_POSSIBLE : null)}
+            onClick={() => setProtectedNames(manageable.map(getFullName))}
+          >
+            Protect…
+          </Button>
           <ActionMenu name="the selected VMs" actions={items.slice(BUTTON_COUNT)} />
         </div>
       )}
+      {protectedNames && <ProtectDialog names={protectedNames} onClose={() => setProtectedNames(null)} />}
       {request && <VmBulkDialog {...request} selection={selection} onClose={() => setRequest(null)} />}
     </>
   );

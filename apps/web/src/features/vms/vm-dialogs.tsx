@@ -21,12 +21,7 @@ import { formatBytes, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { CopyFields } from './copy-fields';
 import { isOff } from './describe-vm';
-import {
-  DISK_MESSAGE,
-  findUnusedName,
-  GIB,
-  gibToBytes,
-} from './vm-draft';
+import { DISK_MESSAGE, findUnusedName, GIB, gibToBytes } from './vm-draft';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
 
@@ -175,7 +170,9 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
       {!isOff(vm) && !vm.spec.devices && (
         <FormCheckbox control={control} name="memory">
           Include the memory
-<span className="block text-xs text-soft">A revert then resumes the VM. Saving needs free space for 2.5 times the memory.</span>
+          <span className="block text-xs text-soft">
+            A revert then resumes the VM. Saving needs free space for 2.5 times the memory.
+          </span>
         </FormCheckbox>
       )}
     </FormDialog>

@@ -115,7 +115,7 @@ export const NicFields = ({ omitsFirstNetwork = false }: { readonly omitsFirstNe
         >
           <legend className="px-1 text-xs font-medium text-soft">NIC {index + 1}</legend>
           <div className="grid min-w-0 flex-1 items-start gap-3 sm:grid-cols-2">
-{!(omitsFirstNetwork && index === 0) && <NetworkField index={index} />}
+            {!(omitsFirstNetwork && index === 0) && <NetworkField index={index} />}
             <FormSelect
               control={control}
               name={`nics.${index}.model`}
@@ -146,7 +146,8 @@ export const NicFields = ({ omitsFirstNetwork = false }: { readonly omitsFirstNe
   );
 };
 
-const isOverlay = (networks: readonly Network[], name: string): boolean => findResource(networks, name)?.spec.type !== 'bridge';
+const isOverlay = (networks: readonly Network[], name: string): boolean =>
+  findResource(networks, name)?.spec.type !== 'bridge';
 
 /** Selects the network of one NIC, and clears the NIC's values that do not apply to the new network. */
 export const NetworkField = ({ index }: { readonly index: number }) => {
@@ -155,26 +156,26 @@ export const NetworkField = ({ index }: { readonly index: number }) => {
   const nic = watch('nics')[index];
   if (nic === undefined) return null;
   return (
-            <FormSelect
-              control={control}
-              name={`nics.${index}.network`}
-              label="Network"
-              options={[...new Set([...networks.map(getFullName), nic.network])].map((name) => ({
-                value: name,
-                label: name,
-              }))}
-              onValue={(network) => {
-                for (const field of ['vlan', isOverlay(networks, network) ? 'rateLimitMbps' : 'forwards'] as const)
-                  setValue(`nics.${index}.${field}`, '', { shouldDirty: true });
-                setValue(`nics.${index}.address`, '');
-                setValue(`nics.${index}.allowedAddresses`, '', { shouldDirty: true });
-                if (!isOverlay(networks, network)) return;
-                // An overlay network always applies both filters, so the request must not change them.
-                for (const field of ['securityGroups', 'antiSpoofing'] as const)
-                  setValue(`nics.${index}.${field}`, nic.existing?.[field] ?? false, { shouldDirty: true });
-              }}
-            />
-);
+    <FormSelect
+      control={control}
+      name={`nics.${index}.network`}
+      label="Network"
+      options={[...new Set([...networks.map(getFullName), nic.network])].map((name) => ({
+        value: name,
+        label: name,
+      }))}
+      onValue={(network) => {
+        for (const field of ['vlan', isOverlay(networks, network) ? 'rateLimitMbps' : 'forwards'] as const)
+          setValue(`nics.${index}.${field}`, '', { shouldDirty: true });
+        setValue(`nics.${index}.address`, '');
+        setValue(`nics.${index}.allowedAddresses`, '', { shouldDirty: true });
+        if (!isOverlay(networks, network)) return;
+        // An overlay network always applies both filters, so the request must not change them.
+        for (const field of ['securityGroups', 'antiSpoofing'] as const)
+          setValue(`nics.${index}.${field}`, nic.existing?.[field] ?? false, { shouldDirty: true });
+      }}
+    />
+  );
 };
 
 /** On a bridge without a subnet, an external DHCP server assigns the addresses. */
@@ -193,7 +194,7 @@ const AllowedAddressesField = ({ index }: { readonly index: number }) => {
         label="Allowed addresses"
         mono
         autoComplete="off"
-placeholder="Floating IPs or routed subnets"
+        placeholder="Floating IPs or routed subnets"
         externalError={
           isValid
             ? null

@@ -4,6 +4,7 @@
 
 import { type VmSort, VmSortSchema } from '@quorate/core/api/vms';
 import { LabelSelectorSchema } from '@quorate/core/resources/label-selector';
+import { compareNames } from '@quorate/core/resources/names';
 import { type VmState, VmStateSchema } from '@quorate/core/vms/vm';
 import { SlidersHorizontal } from 'lucide-react';
 import { useId, useState } from 'react';
@@ -15,7 +16,6 @@ import { FilterField } from '../../ui/filter-field';
 import { SelectField } from '../../ui/select-field';
 import { formatSort, parseSort, type Sort } from '../../ui/table-sort';
 import { VM_STATE_DISPLAY } from './describe-vm';
-import { compareNames } from '@quorate/core/resources/names';
 
 /** The filter parameters of `vms.list`. A filter that is not set is omitted. */
 export type VmFilter = {
@@ -97,7 +97,11 @@ export const VmFilters = ({ filter, nodeNames }: VmFiltersProps) => {
           aria-describedby={isInvalid ? errorId : undefined}
           value={filter.selector ?? filter.search ?? ''}
           onValue={(text) =>
-            updateListQuery({ search: null, selector: null, [SELECTOR_SYNTAX.test(text) ? 'selector' : 'search']: text })
+            updateListQuery({
+              search: null,
+              selector: null,
+              [SELECTOR_SYNTAX.test(text) ? 'selector' : 'search']: text,
+            })
           }
         />
       </div>

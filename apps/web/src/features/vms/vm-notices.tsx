@@ -54,7 +54,9 @@ export const VmNotices = ({ vm, actions }: VmPanelProps) => {
     <>
       {vm.status.isStale && (
         <Notice tone="warning" role="status" title={`Host ${vm.status.node} is not responding`}>
-          <p>Last known state: {label}. {describeSilence(vm)}</p>
+          <p>
+            Last known state: {label}. {describeSilence(vm)}
+          </p>
         </Notice>
       )}
       {restartProblem && (
@@ -81,9 +83,13 @@ export const VmNotices = ({ vm, actions }: VmPanelProps) => {
         </JobFailure>
       )}
       {vm.spec.isolated && (
-<Notice tone="info" title="This VM is isolated" actions={<ActionButton size="small" action={actions.getAction(vm, 'endIsolation')} />}>
-<p>It gets no traffic from load balancers or bridge networks, and cannot use its allowed addresses.</p>
-</Notice>
+        <Notice
+          tone="info"
+          title="This VM is isolated"
+          actions={<ActionButton size="small" action={actions.getAction(vm, 'endIsolation')} />}
+        >
+          <p>It gets no traffic from load balancers or bridge networks, and cannot use its allowed addresses.</p>
+        </Notice>
       )}
       {vm.status.placementProblem && (
         <Notice tone="warning" title="This VM violates a placement rule">
@@ -96,7 +102,8 @@ export const VmNotices = ({ vm, actions }: VmPanelProps) => {
 };
 
 const describePendingChange = ({ field, label, running, next }: PendingChange): string => {
-  const format = (value: unknown) => (field === 'memory' ? formatBytes(toBytes(String(value))) : formatVmSetting(value));
+  const format = (value: unknown) =>
+    field === 'memory' ? formatBytes(toBytes(String(value))) : formatVmSetting(value);
   return `${label}: ${format(running)} → ${format(next)}`;
 };
 

@@ -6,11 +6,11 @@ import { listPlacementRules, mergePlacementRules } from '@quorate/core/vms/place
 import { useQuery } from '@tanstack/react-query';
 import { Pencil, Save } from 'lucide-react';
 import { useState } from 'react';
-import { Help } from '../../components/help';
 import { FormText, FormTextArea } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { toList, toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
+import { Help } from '../../components/help';
 import { HostLink } from '../../components/host-link';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
@@ -38,13 +38,17 @@ export const VmPlacementPanels = ({ vm }: { readonly vm: Vm }) => {
   const disabledReason = usePageContext().disabledReasonFor('developer') ?? getBlockedReason(vm, 'edit');
   const [editedVm, setEditedVm] = useState<Vm | null>(null);
   const actions = (
-      <Button size="small" icon={Pencil} disabledReason={disabledReason} onClick={() => setEditedVm(vm)}>
-        Edit rules…
-</Button>
+    <Button size="small" icon={Pencil} disabledReason={disabledReason} onClick={() => setEditedVm(vm)}>
+      Edit rules…
+    </Button>
   );
   return (
     <>
-      <Panel title="Placement rules" note={<Help topic="placement" to="guides/vm-migration#vm-placement" />} actions={actions}>
+      <Panel
+        title="Placement rules"
+        note={<Help topic="placement" to="guides/vm-migration#vm-placement" />}
+        actions={actions}
+      >
         {rules.length === 0 ? (
           <p className="text-soft">None</p>
         ) : (
@@ -58,7 +62,11 @@ export const VmPlacementPanels = ({ vm }: { readonly vm: Vm }) => {
         )}
       </Panel>
       {editedVm && <RulesDialog vm={editedVm} onClose={() => setEditedVm(null)} />}
-      <Panel title="Hosts" note={<Help topic="the ranks" text="Where the VM could run now. Rank 1 is the best host." />} flush>
+      <Panel
+        title="Hosts"
+        note={<Help topic="the ranks" text="Where the VM could run now. Rank 1 is the best host." />}
+        flush
+      >
         <ListState query={query} subject="The placement" isEmpty={nodes.length === 0}>
           <DataTable label="Placement by host" rows={nodes} getRowId={({ node }) => node} columns={VERDICT_COLUMNS} />
         </ListState>

@@ -8,6 +8,7 @@ import { BACKUP_GAPS, SAME_LOCATION_ADVICE } from '@quorate/core/safety/describe
 import { useQuery } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { LINK_CLASSES, vmPagePath } from '../../components/compute-components';
+import { Help } from '../../components/help';
 import { useQuorumFix } from '../../components/host-failure';
 import { SecurityGroupLink } from '../../components/network-display';
 import { usePageContext } from '../../components/page-context';
@@ -29,24 +30,36 @@ import { WarningText } from '../../ui/warning-text';
 import { VmPolicyNote } from './backups/backup-coverage-panel';
 import { VerificationMark } from './backups/backup-table';
 import { describeFencing } from './describe-vm';
-import type { VmPanelProps } from './vm-values';
-import { Help } from '../../components/help';
+import { ActionButton, type VmPanelProps } from './vm-values';
 
-export const VmProtectionPanel = (props: VmPanelProps) => (
-  <Panel title="Protection">
-    <dl className="flex flex-col gap-3">
-      <Fact name="High availability">
-        <Failover {...props} />
-      </Fact>
-      <Fact name="Backup">
-        <Backups {...props} />
-      </Fact>
-      <Fact name="Security groups">
-        <SecurityGroups vmName={props.vm.metadata.fullName} />
-      </Fact>
-    </dl>
-  </Panel>
-);
+const useCoverage = ({ metadata }: Vm) => {
+  const query = useQuery(useTRPC().vmBackupPolicies.coverage.queryOptions({ vm: metadata.fullName }, LIVE));
+  return { coverage: query.isError ? undefined : query.data?.vms[0], isPending: query.isPending };
+};
+
+export const VmProtectionPanel = (props: VmPanelProps) => {
+  const { vm, actions } = props;
+  const { coverage } = useCoverage(vm);
+  const lacksSomething = !vm.spec.ha || coverage?.policies.length === 0;
+  return (
+    <Panel
+      title="Protection"
+      actions={lacksSomething && <ActionButton size="small" action={actions.getAction(vm, 'protect')} />}
+    >
+      <dl className="flex flex-col gap-3">
+        <Fact name="High availability">
+          <Failover {...props} />
+        </Fact>
+        <Fact name="Backup">
+          <Backups {...props} />
+        </Fact>
+        <Fact name="Security groups">
+          <SecurityGroups vmName={props.vm.metadata.fullName} />
+        </Fact>
+      </dl>
+    </Panel>
+  );
+};
 
 type VerdictProps = {
   readonly tone: Tone;
@@ -110,25 +123,27 @@ const Failover = ({ vm, actions }: VmPanelProps) => {
     const pool = findResource(pools, vm.status.disks[0]?.pool);
     const controls = (
       <span className="flex items-center gap-1">
-        <Help topic="high availability" text={pool && describeFencing(pool, vm.status.isSelfFencing)} to="guides/vm-high-availability" />
+        <Help
+          topic="high availability"
+          text={pool && describeFencing(pool, vm.status.isSelfFencing)}
+          to="guides/vm-high-availability"
+        />
         <FixButton action={haAction}>Disable HA…</FixButton>
       </span>
     );
     return (
       <>
         <HaOutcome vm={vm} host={host} disable={controls} />
-        {pool?.status.supportsLocks === false && <WarningText>File locking does not work between hosts on pool {pool.metadata.name}.</WarningText>}
+        {pool?.status.supportsLocks === false && (
+          <WarningText>File locking does not work between hosts on pool {pool.metadata.name}.</WarningText>
+        )}
       </>
     );
   }
   const localPool = [...vm.status.disks, ...(vm.status.unusedDisks ?? [])].find(
     ({ pool }) => findResource(pools, pool)?.spec.shared === false,
   )?.pool;
-  const poolFix = pools?.some(({ spec }) => spec.shared) ? (
-    <FixButton action={actions.getAction(vm, 'migrate')}>Change pool…</FixButton>
-  ) : (
-    <FixLink href="/storage?new=1">Add a shared pool</FixLink>
-  );
+  const poolFix = !pools?.some(({ spec }) => spec.shared) && <FixLink href="/storage?new=1">Add a shared pool</FixLink>;
   const fix = localPool === undefined ? <FixButton action={haAction}>Enable HA…</FixButton> : !isMember && poolFix;
   return (
     <Verdict
@@ -136,7 +151,7 @@ const Failover = ({ vm, actions }: VmPanelProps) => {
       label={vm.spec.needsHa === false ? 'Not needed' : 'Off'}
       fix={<Fixes fix={fix} exempt={vm.spec.needsHa !== false && actions.getAction(vm, 'exemptFromHa')} />}
     >
-Stays down if {vm.status.node} fails.{localPool && ` Pool ${localPool} is not shared.`}
+      Stays down if {vm.status.node} fails.{localPool && ` Pool ${localPool} is not shared.`}
     </Verdict>
   );
 };
@@ -211,12 +226,11 @@ const HaOutcome = ({ vm: { metadata, spec, status }, host, disable }: HaOutcomeP
 
 const Backups = ({ vm, actions }: VmPanelProps) => {
   const name = vm.metadata.fullName;
-  const query = useQuery(useTRPC().vmBackupPolicies.coverage.queryOptions({ vm: name }, LIVE));
+  const { coverage, isPending } = useCoverage(vm);
   const backups = useVmBackups(name).data?.backups ?? [];
   const verified = backups.find(({ damage, verification }) => damage === null && verification?.outcome === 'passed');
   const [latest] = backups;
-  const coverage = query.isError ? undefined : query.data?.vms[0];
-  if (coverage === undefined) return <Unknown isError={!query.isPending} />;
+  if (coverage === undefined) return <Unknown isError={!isPending} />;
   const { gap } = coverage;
   const isNeeded = vm.spec.needsBackup !== false;
   const fix = gap === 'unverified' && <FixLink href={vmPagePath(name, 'backups')}>Verify a backup</FixLink>;

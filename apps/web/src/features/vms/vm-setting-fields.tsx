@@ -2,8 +2,8 @@
 
 import { describeVmSetting, listVmSettingChoices, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
 import { useFormContext } from 'react-hook-form';
-import { Help } from '../../components/help';
 import { FormSelect, FormText } from '../../components/form/fields';
+import { Help } from '../../components/help';
 import type { SettingDrafts } from './vm-draft';
 
 /** One field for each entry of the table of VM settings. With `isNew`, a field can be left at "Default". */
@@ -14,18 +14,27 @@ export const SettingFields = ({ isNew = false }: { readonly isNew?: boolean }) =
       {VM_SETTING_ENTRIES.map(([name, setting]) => {
         const field = { control, name, label: setting.label };
         const choices = listVmSettingChoices(setting)?.map((value) => ({ value, label: value }));
-return (
-<div key={name} className="relative [&_label]:truncate [&_label]:pr-6">
-{choices === undefined ? (
-<FormText {...field} required={!isNew} placeholder={isNew ? 'Default' : undefined} inputMode={typeof setting.fallback === 'number' ? 'numeric' : undefined} autoComplete="off" />
-) : (
-<FormSelect {...field} options={isNew ? [{ value: '', label: 'Default' }, ...choices] : choices} />
-)}
-<span className="absolute top-0 right-0">
-<Help topic={setting.label} text={(isNew ? describeVmSetting(setting) : setting.description).replaceAll('`', '')} />
-</span>
-</div>
-);
+        return (
+          <div key={name} className="relative [&_label]:truncate [&_label]:pr-6">
+            {choices === undefined ? (
+              <FormText
+                {...field}
+                required={!isNew}
+                placeholder={isNew ? 'Default' : undefined}
+                inputMode={typeof setting.fallback === 'number' ? 'numeric' : undefined}
+                autoComplete="off"
+              />
+            ) : (
+              <FormSelect {...field} options={isNew ? [{ value: '', label: 'Default' }, ...choices] : choices} />
+            )}
+            <span className="absolute top-0 right-0">
+              <Help
+                topic={setting.label}
+                text={(isNew ? describeVmSetting(setting) : setting.description).replaceAll('`', '')}
+              />
+            </span>
+          </div>
+        );
       })}
     </div>
   );

@@ -52,7 +52,11 @@ const OverviewFacts = ({ vm, actions }: VmPanelProps) => {
       <SizeFacts vm={vm} actions={actions} />
       <Fact name="Disks">
         {status.disks.map((disk) => (
-          <PageLink key={disk.volume} href={vmPagePath(metadata.fullName, 'hardware')} className="-my-0.5 block py-0.5 hover:underline not-first:mt-0.5">
+          <PageLink
+            key={disk.volume}
+            href={vmPagePath(metadata.fullName, 'hardware')}
+            className="-my-0.5 block py-0.5 hover:underline not-first:mt-0.5"
+          >
             {formatBytes(disk.sizeBytes)} <span className="text-soft">on {disk.pool}</span>
           </PageLink>
         ))}

@@ -19,7 +19,10 @@ const WIDE_SCREEN = '(width >= 80rem)';
 const VIEW_PARAMS = ['tab', 'console', 'range', 'from', 'to'];
 
 /** Returns the path of a VM's page with the view that `query` describes. */
-export const toSameView = (query: URLSearchParams, changes: { readonly name?: string; readonly tab?: string }): string => {
+export const toSameView = (
+  query: URLSearchParams,
+  changes: { readonly name?: string; readonly tab?: string },
+): string => {
   const kept = [...query].filter(([key]) => key === 'name' || VIEW_PARAMS.includes(key));
   return `/vms?${new URLSearchParams({ ...Object.fromEntries(kept), ...changes })}`;
 };
@@ -48,7 +51,10 @@ export const VmSwitcher = ({ current }: { readonly current: string }) => {
     );
   const omittedCount = (page?.total ?? 0) - vms.length;
   return (
-    <nav aria-label="Switch VM" className="sticky top-14 flex max-h-[calc(100dvh-7rem)] flex-col gap-1 [&_label]:sr-only">
+    <nav
+      aria-label="Switch VM"
+      className="sticky top-14 flex max-h-[calc(100dvh-7rem)] flex-col gap-1 [&_label]:sr-only"
+    >
       <FilterField label="Find a VM" placeholder="Find a VM" maxLength={128} value={search} onValue={setSearch} />
       <ul ref={list} className="overflow-y-auto">
         {vms.map(({ metadata: { id, fullName: name }, status }) => {

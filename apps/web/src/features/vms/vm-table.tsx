@@ -1,6 +1,7 @@
 'use client';
 
 import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
+import { toBytes } from '@quorate/core/resources/size';
 import { listNicAddresses } from '@quorate/core/vms/guest-addresses';
 import { SquareTerminal } from 'lucide-react';
 import { memo } from 'react';
@@ -20,7 +21,6 @@ import { useVmSort } from './vm-filters';
 import { VmLabels } from './vm-labels';
 import { VmStateMark } from './vm-state-mark';
 import { Uptime } from './vm-values';
-import { toBytes } from '@quorate/core/resources/size';
 
 const MAX_LABELS_PER_ROW = 2;
 /** On a narrower screen, the labels would push the menus out of view. */
@@ -47,16 +47,21 @@ export const VmTable = ({ selection, actions, lastBackups }: VmTableProps) => {
   );
   if (useMediaQuery(NARROW_SCREEN))
     return (
-<><label className="flex items-center gap-3 border-b border-line px-4 py-1.5 text-xs text-soft"><SelectAllCheckbox selection={selection} />Select all</label>
-      <ul aria-label="VMs" className={`divide-y divide-line ${QUIET_LINKS}`}>
-        {selection.items.map((vm) => (
-          <li key={vm.metadata.id} className="flex items-center gap-3 px-4 py-2">
-            {renderCheckbox(vm)}
-            <TwoLineRow vm={vm} hasNoBackup={lastBackups?.[vm.metadata.fullName] === null} />
-            {renderMenu(vm)}
-          </li>
-        ))}
-      </ul></>
+      <>
+        <div className="flex items-center gap-3 border-b border-line px-4 py-1.5 text-xs text-soft">
+          <SelectAllCheckbox selection={selection} />
+          Select all
+        </div>
+        <ul aria-label="VMs" className={`divide-y divide-line ${QUIET_LINKS}`}>
+          {selection.items.map((vm) => (
+            <li key={vm.metadata.id} className="flex items-center gap-3 px-4 py-2">
+              {renderCheckbox(vm)}
+              <TwoLineRow vm={vm} hasNoBackup={lastBackups?.[vm.metadata.fullName] === null} />
+              {renderMenu(vm)}
+            </li>
+          ))}
+        </ul>
+      </>
     );
   return (
     <DataTable
@@ -84,7 +89,10 @@ const createConsoleAction = ({ metadata }: Vm): MenuAction => ({
 const StateCell = memo(VmStateMark);
 const NameCell = memo(({ vm: { metadata, spec } }: { readonly vm: Vm }) => (
   // With `minmax`, a long name is cut off only if the table has no space for it.
-  <span title={metadata.fullName} className="grid max-w-80 grid-cols-[1rem_minmax(6rem,auto)] items-center justify-start gap-2 [&>a]:truncate">
+  <span
+    title={metadata.fullName}
+    className="grid max-w-80 grid-cols-[1rem_minmax(6rem,auto)] items-center justify-start gap-2 [&>a]:truncate"
+  >
     <OsLogo image={spec.disks[0]?.image ?? spec.iso} className="size-4 shrink-0" />
     <VmLink name={metadata.fullName} />
   </span>
@@ -98,7 +106,10 @@ const renderLastBackup = (at: string | null | undefined) =>
 
 /** Shows a VM's current size after a bar with its usage. `percent` is null if the usage is not known. */
 const renderUsage = (label: string, percent: number | null, size: string) => (
-  <span className="flex items-center gap-2 tabular-nums" title={percent === null ? undefined : `${Math.round(percent)}% used`}>
+  <span
+    className="flex items-center gap-2 tabular-nums"
+    title={percent === null ? undefined : `${Math.round(percent)}% used`}
+  >
     <span className="w-8 shrink-0">
       {percent !== null && (
         <ProgressBar label={label} percent={Math.min(100, percent)} tone={percent > 90 ? 'warning' : 'accent'} />
@@ -130,7 +141,13 @@ const renderAddresses = (vm: Vm) => {
 const listColumns = (lastBackups: LastBackups, isWide: boolean): readonly Column<Vm>[] => [
   { id: 'name', header: 'Name', ...SORTABLE, cell: (vm) => <NameCell vm={vm} /> },
   { id: 'state', header: 'State', ...SORTABLE, cell: (vm) => <StateCell vm={vm} /> },
-  { id: 'node', header: 'Host', ...SORTABLE, truncate: 'narrow', cell: ({ status }) => <HostLink name={status.node} /> },
+  {
+    id: 'node',
+    header: 'Host',
+    ...SORTABLE,
+    truncate: 'narrow',
+    cell: ({ status }) => <HostLink name={status.node} />,
+  },
   { id: 'cpuUsage', header: 'vCPUs', ...LARGEST_FIRST, cell: renderCpu },
   { id: 'memory', header: 'Memory', ...LARGEST_FIRST, cell: renderMemory },
   {
@@ -154,7 +171,14 @@ const listColumns = (lastBackups: LastBackups, isWide: boolean): readonly Column
     ...SORTABLE,
     cell: ({ metadata }) => renderLastBackup(lastBackups?.[metadata.fullName]),
   },
-  { id: 'uptime', header: 'Uptime', ...LARGEST_FIRST, align: 'right', isHiddenByDefault: true, cell: (vm) => <Uptime vm={vm} /> },
+  {
+    id: 'uptime',
+    header: 'Uptime',
+    ...LARGEST_FIRST,
+    align: 'right',
+    isHiddenByDefault: true,
+    cell: (vm) => <Uptime vm={vm} />,
+  },
   { header: 'Image', truncate: 'narrow', isHiddenByDefault: true, cell: ({ status }) => status.disks[0]?.image },
   {
     header: 'Labels',
@@ -168,7 +192,7 @@ const TwoLineRow = ({ vm, hasNoBackup }: { readonly vm: Vm; readonly hasNoBackup
   <div className="min-w-0 grow">
     <div className="flex items-center justify-between gap-3">
       <NameCell vm={vm} />
-<StateCell vm={vm} />
+      <StateCell vm={vm} />
     </div>
     <p className="truncate text-xs text-soft">
       {[vm.status.node, listAddresses(vm)[0], vm.spec.ha && 'HA', hasNoBackup && 'no backup']

@@ -6,10 +6,12 @@ import type { Vm } from '@quorate/core/api/vms';
 import { listNicAddresses } from '@quorate/core/vms/guest-addresses';
 import { describeDataPath } from '@quorate/core/vms/nic-queues';
 import { MAX_NICS, type VmSnapshot } from '@quorate/core/vms/vm';
+import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
 import { Camera, Network, Plus, Trash2, Undo2 } from 'lucide-react';
 import { useState } from 'react';
 import { Code, LINK_CLASSES } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { Help } from '../../components/help';
 import { connectionCheckPath, networkPath } from '../../components/network-display';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
@@ -18,6 +20,7 @@ import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
+import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { getBlockedReason } from './describe-vm';
 import { VmDevicesPanel } from './vm-devices-panel';
@@ -25,9 +28,6 @@ import { SnapshotDialog } from './vm-dialogs';
 import { CdDrivesPanel, DisksPanel } from './vm-disks-panel';
 import { EditNicsButton } from './vm-nics-dialog';
 import { ActionButton, PendingValue, SizeFacts, type VmPanelProps } from './vm-values';
-import { Help } from '../../components/help';
-import { Fact } from '../../ui/fact';
-import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
 
 type Nic = Vm['status']['nics'][number];
 
@@ -163,7 +163,9 @@ const NicsPanel = ({ vm, actions }: VmPanelProps) => {
   const limitReason = nics.length < MAX_NICS ? null : `A VM can have at most ${MAX_NICS} NICs.`;
   const buttons = (
     <>
-<PageLink href={connectionCheckPath({ to: vm.metadata.fullName })} className={`text-xs ${LINK_CLASSES}`}>Check a connection</PageLink>
+      <PageLink href={connectionCheckPath({ to: vm.metadata.fullName })} className={`text-xs ${LINK_CLASSES}`}>
+        Check a connection
+      </PageLink>
       <EditNicsButton vm={vm} />
       <Button size="small" icon={Plus} disabledReason={disabledReason ?? limitReason} onClick={onSelect}>
         {label}
@@ -216,7 +218,12 @@ export const SnapshotsPanel = ({ vm }: { readonly vm: Vm }) => {
   return (
     <Panel
       title="Snapshots"
-      note={<Help topic="snapshots" text="Snapshots are stored with the VM's disks. To protect against disk loss, use backups." />}
+      note={
+        <Help
+          topic="snapshots"
+          text="Snapshots are stored with the VM's disks. To protect against disk loss, use backups."
+        />
+      }
       actions={createButton}
       flush={vm.status.snapshots.length > 0}
     >

@@ -13,6 +13,8 @@ import { FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { pickDirty, toNumber, toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
+import { LabelsDialog } from '../../components/labels-dialog';
+import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNetworks, usePools } from '../../lib/compute-queries';
 import { findResource, getFullName } from '../../lib/resources';
@@ -20,8 +22,6 @@ import { describeFencing, isOff } from './describe-vm';
 import { MEMORY_MESSAGE, MIB, toSettingDrafts, toSettingRequests } from './vm-draft';
 import { CpuWarning, SizeFields } from './vm-fields';
 import { SettingFields } from './vm-setting-fields';
-import { LabelsDialog } from '../../components/labels-dialog';
-import { usePageContext } from '../../components/page-context';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
 

@@ -28,7 +28,14 @@ export const PendingValue = ({ running, value }: { readonly running: string | un
 type ActionButtonProps = { readonly action: ReturnType<VmActions['getAction']>; readonly size?: 'small' | 'normal' };
 
 export const ActionButton = ({ action, size = 'normal' }: ActionButtonProps) => (
-  <Button size={size} variant={action.icon === Play ? 'primary' : 'secondary'} icon={action.icon} disabledReason={action.disabledReason} busy={action.isBusy} onClick={action.onSelect}>
+  <Button
+    size={size}
+    variant={action.icon === Play ? 'primary' : 'secondary'}
+    icon={action.icon}
+    disabledReason={action.disabledReason}
+    busy={action.isBusy}
+    onClick={action.onSelect}
+  >
     {action.label}
   </Button>
 );
@@ -69,7 +76,10 @@ export const SizeFacts = ({ vm, actions }: VmPanelProps) => (
       <PendingValue running={vm.status.running?.cpus.toString()} value={String(vm.spec.cpus)} />
     </EditableFact>
     <EditableFact name="Memory" label="Change the memory" action={actions.getAction(vm, 'memory')}>
-      <PendingValue running={vm.status.running && formatBytes(vm.status.running.memoryBytes)} value={formatBytes(toBytes(vm.spec.memory))} />
+      <PendingValue
+        running={vm.status.running && formatBytes(vm.status.running.memoryBytes)}
+        value={formatBytes(toBytes(vm.spec.memory))}
+      />
     </EditableFact>
   </>
 );

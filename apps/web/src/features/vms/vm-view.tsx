@@ -24,12 +24,12 @@ import type { CreatedVm } from './create-vm-page';
 import { useVm } from './use-vm';
 import { useVmActions } from './vm-actions';
 import { VmActivityPanel } from './vm-activity-panel';
+import { VmNotices } from './vm-notices';
 import { VmPlacementPanels } from './vm-placement-panels';
 import { VmStateMark } from './vm-state-mark';
 import { VmSummary } from './vm-summary';
-import { HardwarePanels, SnapshotsPanel } from './vm-tabs';
-import { VmNotices } from './vm-notices';
 import { toSameView } from './vm-switcher';
+import { HardwarePanels, SnapshotsPanel } from './vm-tabs';
 import { ActionButton, type VmPanelProps } from './vm-values';
 
 const TABS = [
@@ -94,12 +94,21 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
       {actions.notices}
       {vm && (
         <>
-<VmNotices vm={vm} actions={actions} />
-{!isWindow && <PageTabs label="VM sections" tabs={tabs.map(([tabId, label]) => ({ href: toSameView(searchParams, { tab: tabId }), label, isCurrent: tabId === tab }))} />}
+          <VmNotices vm={vm} actions={actions} />
+          {!isWindow && (
+            <PageTabs
+              label="VM sections"
+              tabs={tabs.map(([tabId, label]) => ({
+                href: toSameView(searchParams, { tab: tabId }),
+                label,
+                isCurrent: tabId === tab,
+              }))}
+            />
+          )}
           {tab === 'summary' && <VmSummary vm={vm} actions={actions} signIn={createdVm?.signIn} charts={charts(vm)} />}
           {tab === 'console' && (
             <ConsoleGuard vm={vm} acceptedId={consoleVmId} onAccept={setConsoleVmId}>
-<ConsolePanel key={vm.metadata.id} vm={vm} isWindow={isWindow} signIn={createdVm?.signIn} />
+              <ConsolePanel key={vm.metadata.id} vm={vm} isWindow={isWindow} signIn={createdVm?.signIn} />
             </ConsoleGuard>
           )}
           {tab === 'hardware' && <HardwarePanels vm={vm} actions={actions} />}
@@ -167,4 +176,3 @@ const ActionBar = ({ vm, actions }: VmPanelProps) => {
     </div>
   );
 };
-

@@ -41,7 +41,9 @@ export const VmsPanel = () => {
   // The placeholder can be the empty result of a filter that was just cleared.
   const hasNoVms = !isFiltered && !query.isPlaceholderData && page?.total === 0;
   const empty = hasNoVms ? (
-<Empty icon={Monitor} title="No VMs yet"><CreateButton>Create your first VM</CreateButton></Empty>
+    <Empty icon={Monitor} title="No VMs yet">
+      <CreateButton>Create your first VM</CreateButton>
+    </Empty>
   ) : (
     <Empty icon={SearchX} title={list.pageNumber > 1 ? 'No VMs on this page' : 'No VMs match the filters'} />
   );
@@ -50,9 +52,7 @@ export const VmsPanel = () => {
       {nodes && <NoUsableNodeNotice nodes={nodes} />}
       {actions.notices}
       <Panel title="VMs" flush>
-        <div
-          className={hasNoVms ? 'contents' : 'flex flex-wrap items-center gap-2 border-b border-line px-4 py-1.5'}
-        >
+        <div className={hasNoVms ? 'contents' : 'flex flex-wrap items-center gap-2 border-b border-line px-4 py-1.5'}>
           {!hasNoVms && <VmFilters filter={filter} nodeNames={nodes?.map(getFullName) ?? []} />}
           {page && !hasNoVms && selection.selected.length === 0 && (
             <p className="text-xs text-faint max-sm:hidden">{formatTotals(page, isFiltered)}</p>
@@ -77,7 +77,12 @@ const useCreateDisabledReason = (): string | null => {
 };
 
 const CreateButton = ({ children }: { readonly children: string }) => (
-  <Button variant="primary" icon={Plus} disabledReason={useCreateDisabledReason()} onClick={() => navigate('/vms?new=1')}>
+  <Button
+    variant="primary"
+    icon={Plus}
+    disabledReason={useCreateDisabledReason()}
+    onClick={() => navigate('/vms?new=1')}
+  >
     {children}
   </Button>
 );
@@ -94,7 +99,11 @@ export const AddVmButtons = () => {
         Apply manifest
       </Button>
       {!isMember && (
-        <Button icon={Import} disabledReason={disabledReasonFor('operator') ?? createReason} onClick={() => setIsImporting(true)}>
+        <Button
+          icon={Import}
+          disabledReason={disabledReasonFor('operator') ?? createReason}
+          onClick={() => setIsImporting(true)}
+        >
           Import VM
         </Button>
       )}
