@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { restTags } from '../platform/rpc/init';
 import { checkAccess } from '../platform/rpc/procedures';
 import { declaredProcedures } from './router';
-import { actor } from './testing/fake-access';
+import { actor } from './testing/actor';
 
 /**
  * The procedures that need no authentication. The `session` and `setup` procedures verify their own secrets.

@@ -5,19 +5,15 @@ import path from 'node:path';
 import { requestJson } from '@quorate/kit/http-json';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { ApiServices } from '../platform/rpc/services';
 import { type AdminSocket, createAdminSocket } from './admin-socket';
 import type { LocalState } from './ports';
-import { type FakeServices, fakeServices, member } from './testing/fake-services';
 
 let directory: string;
 let restarts: number;
-let fake: FakeServices;
 const openSockets: AdminSocket[] = [];
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'sock-'));
   restarts = 0;
-  fake = fakeServices();
 });
 afterEach(async () => {
   await Promise.all(openSockets.splice(0).map((socket) => socket.close({ graceMs: 100 })));
@@ -32,14 +28,14 @@ const state: LocalState = {
   log: ['reserved'],
   error: null,
 };
-const createSocket = async (services: () => ApiServices | null = () => fake): Promise<AdminSocket> => {
+const createSocket = async (): Promise<AdminSocket> => {
   const local = {
     restart: () => {
       restarts += 1;
     },
     state: () => state,
   };
-  const socket = await createAdminSocket({ services, local, logger: silentLogger });
+  const socket = await createAdminSocket({ services: () => null, local, logger: silentLogger });
   openSockets.push(socket);
   return socket;
 };
@@ -56,23 +52,9 @@ describe('admin socket', () => {
     expect(await readdir(path.dirname(socketPath))).toEqual(['admin.sock']);
   });
 
-  it('runs procedures as the local administrator without a token', async () => {
-    const socketPath = path.join(directory, 'admin.sock');
-    await (await createSocket()).listen(socketPath);
-    const { id } = member('n2');
-    const response = await call(socketPath, 'POST', '/trpc/cluster.removeMember', { id });
-    expect(response).toMatchObject({ status: 200, json: { result: { data: { removedId: id } } } });
-    expect(fake.calls[0]?.args[1]).toMatchObject({
-      kind: 'admin-socket',
-      name: 'local administrator',
-      from: 'admin-socket',
-      role: 'admin',
-    });
-  });
-
   it('reports the local state before the services are available', async () => {
     const socketPath = path.join(directory, 'admin.sock');
-    await (await createSocket(() => null)).listen(socketPath);
+    await (await createSocket()).listen(socketPath);
     expect((await call(socketPath, 'GET', '/local/state')).json).toEqual(state);
     expect(await call(socketPath, 'GET', '/trpc/cluster.status')).toMatchObject({
       status: 503,

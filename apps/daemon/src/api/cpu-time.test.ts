@@ -6,11 +6,13 @@ import { silentLogger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createCpuLimiter } from '../platform/budgets/cpu-limiter';
+import { createRequestLimiter } from '../platform/budgets/request-limiter';
 import { createThreadMeter } from '../platform/budgets/thread-meter';
 import type { Actor } from '../platform/rpc/actor';
-import { actor } from './testing/fake-access';
-import { fakeServices } from './testing/fake-services';
+import type { ApiServices } from '../platform/rpc/services';
+import { actor } from './testing/actor';
 import { servePublic } from './testing/serve-public';
+import { type SomeServices, withMiddleware } from './testing/with-middleware';
 
 const member = (name: string, project = 'shop') =>
   actor({ name, id: name, budgetOwner: name, role: 'member', projectRoles: { [project]: 'developer' } });
@@ -42,7 +44,7 @@ const useSlowWork = () => {
 };
 
 /** Starts a listener on which `handler` runs in the procedures `projects.list` and `kv.put`. */
-const serve = async (handler: () => unknown, override: Parameters<typeof fakeServices>[0] = {}) => {
+const serve = async (handler: () => unknown, override: SomeServices = {}) => {
   const time = { ms: 0 };
   const rest = vi.fn(async (ms: number) => {
     const untilMs = time.ms + ms;
@@ -50,29 +52,33 @@ const serve = async (handler: () => unknown, override: Parameters<typeof fakeSer
     time.ms = Math.max(time.ms, untilMs);
   });
   const clock = { monotonic: () => time.ms, sleep: rest };
-  const cpu = createCpuLimiter({ clock, getProject: (name) => ({ name, spec: { budgets: {} } }) });
-  const { authenticate, kv, projects } = fakeServices();
+  const getProject = (name: string) => ({ name, spec: { budgets: {} } });
+  const cpu = createCpuLimiter({ clock, getProject });
+  const list = async () => ({ items: [], unreadable: [] });
+  const put: ApiServices['kv']['put'] = async ({ key }) => ({ key, version: 1 });
   const slow =
     <A extends unknown[], R>(original: (...args: A) => Promise<R>) =>
     async (...args: A) => {
       await handler();
       return original(...args);
     };
-  const fake = fakeServices({
+  const services = withMiddleware({
     cpu,
-    authenticate: { ...authenticate, byBearer: (secret) => CALLERS[secret] ?? null },
-    projects: { ...projects, list: slow(projects.list) },
-    kv: { ...kv, put: slow(kv.put) },
+    budgets: createRequestLimiter({ clock, getProject }),
+    authenticate: { byBearer: (secret) => CALLERS[secret] ?? null },
+    projects: { list: slow(list) },
+    securityGroups: { list },
+    kv: { put: slow(put) },
     ...override,
   });
-  const { url, close } = await servePublic({ fake });
+  const { url, close } = await servePublic({ services: () => services });
   onTestFinished(close);
   const send = async (caller: string | null, path = '/v1/projects', init: RequestInit = {}) => {
     const headers = { 'content-type': 'application/json', ...(caller && { authorization: `Bearer ${caller}` }) };
     const response = await fetch(`${url}${path}`, { ...init, headers });
     return { status: response.status, text: await response.text(), retryAfter: response.headers.get('retry-after') };
   };
-  const isLimited = async (caller: string) => (await send(caller, '/v1/vms')).status === 429;
+  const isLimited = async (caller: string) => (await send(caller, '/v1/security-groups')).status === 429;
   return { send, isLimited, rest, time };
 };
 const toBatch = (procedure: string): string => `/trpc/${Array(8).fill(procedure).join()}?batch=1&input={}`;
@@ -126,12 +132,11 @@ describe('a slow handler', () => {
 
   it('is charged to the address of an anonymous client, whose health checks continue', async () => {
     const work = useSlowWork();
-    const { session } = fakeServices();
     const options = () => {
       work(60_000);
-      return session.options();
+      return { needsSetup: false, oidc: null };
     };
-    const { send, isLimited } = await serve(work, { session: { ...session, options } });
+    const { send, isLimited } = await serve(work, { session: { options } });
     expect((await send(null, toBatch('session.start'))).text).toContain('too much CPU time');
     expect(work).toHaveBeenCalledOnce();
     expect([(await send(null, '/healthz')).status, await isLimited('eve')]).toEqual([200, false]);
@@ -172,24 +177,23 @@ describe('the work outside a handler', () => {
     const original = JSON[method];
     const spy = vi.spyOn(JSON, method).mockImplementation((input: string) => {
       const output = original(input);
-      if (input === post.body || String(output).includes('cpuSecondsPerMinute')) work();
+      if (input === post.body || String(output).includes('"unreadable"')) work();
       return output;
     });
     await send('viewer', path, init).finally(() => spy.mockRestore());
     expect(await isLimited('viewer')).toBe(true);
   });
 
-  it.each(['/v1/cluster/watch', '/trpc/cluster.watch'])('ends the slow stream %s', async (path) => {
+  it.each(['/v1/events/watch', '/trpc/events.watch'])('ends the slow stream %s', async (path) => {
     const work = useSlowWork();
-    const { cluster } = fakeServices();
-    const watch: typeof cluster.watch = async function* () {
+    const follow: ApiServices['events']['follow'] = async function* () {
       for (let count = 0; count < 10; count += 1) {
         await nextTurn();
         work();
-        yield cluster.status();
+        yield { id: String(count), message: { kind: 'events', events: [] } };
       }
     };
-    const { send } = await serve(work, { cluster: { ...cluster, watch } });
+    const { send } = await serve(work, { events: { follow } });
     expect((await send('viewer', path)).text).toContain('RATE_LIMITED');
     expect(work).toHaveBeenCalledTimes(3);
   });

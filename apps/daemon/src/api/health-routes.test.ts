@@ -1,14 +1,19 @@
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import type { Readiness } from '../modules/cluster/health/readiness';
 import { MAX_CONCURRENT_CHECKS } from './health-routes';
-import { fakeServices } from './testing/fake-services';
 import { type ServedPublic, servePublic } from './testing/serve-public';
+import { withMiddleware } from './testing/with-middleware';
+
+const serve = (check: () => Promise<Readiness>) =>
+  servePublic({ services: () => withMiddleware({ health: { check } }) });
+const check = vi.fn<() => Promise<Readiness>>();
+const setHealth = (health: Omit<Readiness, 'live'>) => check.mockResolvedValue({ live: true, ...health });
 
 let served: ServedPublic;
-const fake = fakeServices();
 beforeAll(async () => {
-  served = await servePublic({ fake });
+  served = await serve(check);
 });
 afterAll(() => served.close());
 
@@ -40,7 +45,7 @@ describe('health routes', () => {
       { ready: 503, leader: 404, leaderChosen: 503, quorum: 200, raft: 500 },
     ],
   ])('return the correct status codes for %s', async (_name, health, expected) => {
-    fake.setHealth(health);
+    setHealth(health);
     expect(await fetchStatus('/healthz')).toBe(200);
     for (const method of ['GET', 'HEAD', 'OPTIONS']) {
       expect(await fetchStatus('/readyz', method)).toBe(expected.ready);
@@ -54,14 +59,14 @@ describe('health routes', () => {
   });
 
   it('return the reason in an uncacheable response', async () => {
-    fake.setHealth({ ...healthy, ready: false, reason: 'no leader' });
+    setHealth({ ...healthy, ready: false, reason: 'no leader' });
     const response = await fetch(`${served.url}/readyz`);
     expect(await response.json()).toEqual({ status: 'fail', reason: 'no leader' });
     expect(response.headers.get('cache-control')).toBe('no-store');
   });
 
   it('report a failure if the health check throws', async () => {
-    fake.setHealth(new Error('etcd does not answer'));
+    check.mockRejectedValue(new Error('etcd does not answer'));
     expect(await fetchStatus('/readyz')).toBe(503);
     expect(await fetchStatus('/api/leader-check')).toBe(404);
     expect(await (await fetch(`${served.url}/readyz`)).json()).toEqual({
@@ -73,7 +78,7 @@ describe('health routes', () => {
   it.each(['200', '399', '600', '4x4', '0404', '-1', '503.5', '%20'])(
     'reject the status code %s, even on the leader',
     async (code) => {
-      fake.setHealth(healthy);
+      setHealth(healthy);
       expect(await fetchStatus(`/api/leader-check/${code}`)).toBe(400);
       expect(await fetchStatus(`/v1/health/leader/${code}`)).toBe(400);
     },
@@ -85,7 +90,7 @@ describe('health routes', () => {
     ['GET /readyz HTTP/1.1\r\nconnection: close', 200],
     ['GET /v1/session/start HTTP/1.1\r\nconnection: close', 400],
   ])('are the only routes that accept a request without a Host header: %j', async (request, status) => {
-    fake.setHealth(healthy);
+    setHealth(healthy);
     const { hostname, port } = new URL(served.url);
     const socket = connect(Number(port), hostname);
     socket.write(`${request}\r\n\r\n`);
@@ -95,13 +100,13 @@ describe('health routes', () => {
   it('run a limited number of checks concurrently, and never reuse a check that started before the request', async () => {
     const finishSlowChecks: (() => void)[] = [];
     let started = 0;
-    const check = async () => {
+    const slowCheck = async () => {
       started += 1;
       const isLeader = started <= MAX_CONCURRENT_CHECKS;
       if (isLeader) await new Promise<void>((resolve) => finishSlowChecks.push(resolve));
       return { live: true as const, ...healthy, isLeader };
     };
-    const server = await servePublic({ fake: fakeServices({ health: { check } }) });
+    const server = await serve(slowCheck);
     try {
       const statuses: number[] = [];
       const requests = Array.from({ length: 3 * MAX_CONCURRENT_CHECKS }, async () =>
@@ -119,7 +124,7 @@ describe('health routes', () => {
   });
 
   it('time out if the check hangs', { tags: ['extended'], timeout: 20_000 }, async () => {
-    const server = await servePublic({ fake: fakeServices({ health: { check: () => new Promise(() => undefined) } }) });
+    const server = await serve(() => new Promise(() => undefined));
     try {
       const response = await fetch(`${server.url}/readyz`);
       expect([response.status, await response.json()]).toEqual([503, { status: 'fail', reason: 'timed out after 6s' }]);

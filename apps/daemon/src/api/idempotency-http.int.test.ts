@@ -5,11 +5,11 @@ import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { TcpServer } from './http/tcp-server';
 import { createPublicServer } from './http-server';
-import { VIEWER_TOKEN } from './testing/fake-access';
 import { createRecordingReplica } from './testing/recording-replica';
-import { asAdmin } from './testing/serve-public';
+import { bearer } from './testing/serve-public';
 
-const asViewer = { authorization: `Bearer ${VIEWER_TOKEN}` };
+const asAdmin = bearer('admin');
+const asViewer = bearer('viewer');
 
 let etcd: ServiceEtcd;
 const servers: TcpServer[] = [];

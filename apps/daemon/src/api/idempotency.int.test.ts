@@ -65,6 +65,17 @@ const crash = (): never => {
   throw new Error('the process died here');
 };
 
+const quorum = {
+  voters: 1,
+  needed: 1,
+  reachable: 1,
+  hasQuorum: true,
+  toleranceNominal: 0,
+  toleranceNow: 0,
+  summary: '',
+};
+const members = () => ({ members: [], quorum });
+
 /** Creates a replica that runs every mutation on the multi-write path, even if a single write would be enough. */
 const createMultiWriteReplica: typeof createRecordingReplica = (etcd, options = {}) =>
   createRecordingReplica(etcd, {
@@ -305,9 +316,9 @@ describe('an idempotency key', () => {
     let calls = 0;
     const failures = ['NO_QUORUM', 'MEMBER_REMOVE_UNSAFE'] as const;
     const replica = createRecordingReplica(server.client, {
-      services: ({ cluster }) => ({
+      services: () => ({
         cluster: {
-          ...cluster,
+          members,
           removeMember: async ({ id }) => {
             const code = failures[calls];
             calls += 1;
@@ -334,7 +345,7 @@ describe('an idempotency key', () => {
         new AppError('NO_QUORUM', { message: 'the second write failed', data: { outcome: 'not-applied' } }),
       );
     const replica = createRecordingReplica(server.client, {
-      services: ({ cluster }) => ({ cluster: { ...cluster, removeMember } }),
+      services: () => ({ cluster: { members, removeMember } }),
     });
     await expect(
       replica.as('ada', 'click-partial').cluster.removeMember({ id: '6e31', force: false }),
@@ -344,13 +355,15 @@ describe('an idempotency key', () => {
   });
 
   it('succeeds on retry if the first attempt had already removed the member', async () => {
+    const removed = { removedId: '6e32', before: quorum, after: quorum, revokedCertificates: 0 };
     const crashing = createRecordingReplica(server.client, {
       failpoint: crash,
+      services: () => ({ cluster: { members, removeMember: async () => removed } }),
     });
     const survivor = createRecordingReplica(secondClient, {
-      services: ({ cluster }) => ({
+      services: () => ({
         cluster: {
-          ...cluster,
+          members,
           removeMember: async ({ id }) => {
             throw new AppError('MEMBER_NOT_FOUND', { message: id });
           },

@@ -20,12 +20,11 @@ import { identifyPeer } from '@quorate/pki/chain';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import type { KeyAndCert } from '@quorate/pki/types';
 import { afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { makeReport } from '../modules/cluster-backups/recovery/testing/fake-survivors';
 import type { TcpServer } from './http/tcp-server';
-import type { ReplicaPort } from './ports';
+import type { ReplicaPort, RestoreReplicaPort } from './ports';
 import { createReplicaServer, type ReplicaServerDeps } from './replica-server';
 import { createTestPki, type TestPki } from './testing/certificates';
-import { fakeRecoveryReplica } from './testing/fake-recovery';
-import { fakeRestoreReplica } from './testing/fake-restore';
 
 const HOST = '127.0.23.1';
 const JOIN_ID = 'a'.repeat(32);
@@ -161,13 +160,29 @@ const fakePort = (overrides: Partial<ReplicaPort> = {}): ReplicaPort => ({
   ...overrides,
 });
 
+const reportSurvivor = async () => ({ report: makeReport('n1'), rejection: null });
+const readiness: RestoreReplicaPort['readiness'] = async () => ({
+  name: 'n1',
+  generation: 1,
+  isLearner: false,
+  caFingerprint: 'sha256:ab',
+  formerCas: [],
+  hasCaKey: true,
+  clusterKeyId: 'k1',
+  freeBytes: 10 ** 12,
+  versions: { quorate: '0.1.0', etcd: '3.5.16' },
+  problem: null,
+  inProgress: null,
+  undoable: null,
+});
+
 const serve = async (overrides: Partial<ReplicaServerDeps> = {}): Promise<{ port: number; server: TcpServer }> => {
   received.length = 0;
   const server = await createReplicaServer({
     install: { programDir: '/nowhere', caPem: () => 'the CA' },
     replica: () => fakePort(),
-    restore: () => fakeRestoreReplica(),
-    recovery: () => fakeRecoveryReplica(),
+    restore: () => ({ readiness }) as RestoreReplicaPort,
+    recovery: () => ({ view: reportSurvivor, handleOrder: reportSurvivor }),
     identify: (certificate) => identifyPeer(certificate, pki.ca.certPem),
     revokedAt: () => null,
     clusterId: pki.ca.clusterId,

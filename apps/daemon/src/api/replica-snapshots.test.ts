@@ -12,8 +12,6 @@ import type { TcpServer } from './http/tcp-server';
 import type { ReplicaPort } from './ports';
 import { createReplicaServer } from './replica-server';
 import { createTestPki, type TestPki } from './testing/certificates';
-import { fakeRecoveryReplica } from './testing/fake-recovery';
-import { fakeRestoreReplica } from './testing/fake-restore';
 
 const NAME = 'quorate-20260606T031500Z.db';
 const content = randomBytes(2_000_000);
@@ -30,8 +28,8 @@ beforeAll(async () => {
     install: { programDir: '/nowhere', caPem: () => 'the CA' },
     // These tests call no other operation.
     replica: () => ({ snapshot: (name) => snapshot(name) }) as Pick<ReplicaPort, 'snapshot'> as ReplicaPort,
-    restore: () => fakeRestoreReplica(),
-    recovery: () => fakeRecoveryReplica(),
+    restore: () => null,
+    recovery: () => null,
     identify: (chain) => identifyPeer(chain, pki.ca.certPem),
     clusterId: pki.ca.clusterId,
     generation: 1,

@@ -21,7 +21,7 @@ import type { Actor } from '../platform/rpc/actor';
 import { t } from '../platform/rpc/init';
 import { fromTrpcError } from '../platform/rpc/trpc-error';
 import { appRouter } from './router';
-import { actor } from './testing/fake-access';
+import { actor } from './testing/actor';
 import { createRecordingReplica } from './testing/recording-replica';
 
 const HOUR_MS = 3_600_000;
@@ -46,7 +46,7 @@ const openReplica = (aheadMs = 0) => {
     prepareDescribe: () => () => ({ status: { vms: [] } }),
   });
   const { context } = createRecordingReplica(server.client, {
-    services: ({ securityGroups }) => ({ budgets, securityGroups: { ...securityGroups, ...groups } }),
+    services: () => ({ budgets, securityGroups: groups }),
   });
   return {
     budgets,

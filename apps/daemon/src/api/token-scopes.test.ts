@@ -8,7 +8,7 @@ import { checkAccess } from '../platform/rpc/procedures';
 import { SCOPED_ADMIN_ROUTES } from '../platform/rpc/route-scopes';
 import { restOperations } from './rest/operations';
 import { declaredProcedures } from './router';
-import { actor } from './testing/fake-access';
+import { actor } from './testing/actor';
 
 const token = actor({ role: 'admin', scopes: SCOPES });
 const routes = declaredProcedures().map(({ type, meta }) => ({

@@ -16,6 +16,7 @@ import type { RunLog, Stage } from '../modules/cluster/supervisor/run-log';
 import type { DeclaredJobKind } from '../modules/jobs/job-kind';
 import type { StartRepositoryThread } from '../modules/vm-backups/trusted-hosts/links';
 import type { ServiceContext } from '../platform/context';
+import type { ApiServices } from '../platform/rpc/services';
 import type { ConsoleBanner } from './console-banner';
 import type { AgentService } from './replica-agent';
 
@@ -69,6 +70,8 @@ export type RunOptions = {
   readonly onSetupSecret?: (notice: SetupNotice) => void;
   /** Receives all job kinds when the queue starts. The format tests read their payload schemas. */
   readonly onJobKinds?: ((kinds: readonly DeclaredJobKind[]) => void) | undefined;
+  /** Receives the services of the API when they start. The tests of the listeners observe their calls. */
+  readonly onServices?: ((services: ApiServices) => void) | undefined;
   /** The text above this host's login prompt. It is absent unless systemd runs the replica. */
   readonly banner?: ConsoleBanner | undefined;
   /** The lifetime of an access token. The default is ten minutes, and tests use less. */

@@ -322,6 +322,7 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
     joinFailureHandler: runState.joinFailureHandler,
     startRepositoryThread: options.startRepositoryThread,
     onJobKinds: options.onJobKinds,
+    onServices: options.onServices,
     ...createEtcdControls(run, runState, supervisor),
   });
   await Promise.race([serving, untilFenced()]);

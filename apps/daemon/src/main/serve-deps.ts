@@ -19,6 +19,7 @@ export type ServeDeps = {
   readonly host: Host;
   readonly startRepositoryThread: RunOptions['startRepositoryThread'];
   readonly onJobKinds: RunOptions['onJobKinds'];
+  readonly onServices: RunOptions['onServices'];
   readonly prepared: PreparedMember;
   readonly publicTls: Pick<PublicTls, 'certificate'>;
   readonly context: ReplicaContext;

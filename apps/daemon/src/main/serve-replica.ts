@@ -61,6 +61,7 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
   const { restore, recovery } = modules.backup;
   const ensureModulesStarted = (): void => {
     handlers.services ??= startModules(context, modules, { ...deps, isStopping: () => signal.aborted });
+    deps.onServices?.(handlers.services);
   };
   // After a restore, `completeStartup` starts the access service. The admin socket must work before that.
   if (!access.isAwaitingRestore()) access.start(backgroundSignal);

@@ -1,6 +1,6 @@
 /**
- * A test replica that runs the API router with the real idempotency, audit and join token services on a real etcd. Its
- * other services are fakes. Several instances on one etcd simulate a cluster.
+ * A test replica that runs the API router with the real idempotency, audit and join token services on a real etcd.
+ * Several instances on one etcd simulate a cluster.
  */
 
 import type { EtcdClient } from '@quorate/etcd/api';
@@ -22,8 +22,8 @@ import { type ApiContext, t } from '../../platform/rpc/init';
 import type { ApiServices } from '../../platform/rpc/services';
 import { createEventToPut } from '../../platform/store/testing/event-to-put';
 import { appRouter } from '../router';
-import { actor } from './fake-access';
-import { fakeServices } from './fake-services';
+import { actor } from './actor';
+import { type SomeServices, withMiddleware } from './with-middleware';
 
 /** All test replicas share this key, as in a real cluster. */
 const CLUSTER_KEY = clusterKeyFromBytes(Buffer.alloc(32, 5));
@@ -40,7 +40,7 @@ export type RecordingReplica = {
 type Options = Partial<Pick<IdempotencyDeps, 'clusterKey' | 'failpoint'>> & {
   readonly name?: string;
   readonly clock?: Clock;
-  readonly services?: (defaults: ApiServices) => Partial<ApiServices>;
+  readonly services?: (defaults: ApiServices) => SomeServices;
 };
 
 /** Creates a test replica. `options.services` replaces individual services. */
@@ -70,7 +70,7 @@ export const createRecordingReplica = (etcd: EtcdClient, options: Options = {}):
     clusterToken: 'quorate-cluster',
     replicaUrls: () => ['https://n1.example:8443'],
   });
-  const defaults = fakeServices({
+  const defaults = withMiddleware({
     tokens,
     audit: { list: log.list, export: log.export, verify: log.verify },
     mutations: {
@@ -79,7 +79,7 @@ export const createRecordingReplica = (etcd: EtcdClient, options: Options = {}):
       auditText: (_procedure, value) => toAuditJson(value),
     },
   });
-  const services = { ...defaults, ...options.services?.(defaults) };
+  const services = withMiddleware({ ...defaults, ...options.services?.(defaults) });
   const closing = new AbortController();
   const context = (overrides: Partial<ApiContext> = {}): ApiContext => ({
     services,

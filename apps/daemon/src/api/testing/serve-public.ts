@@ -1,23 +1,16 @@
 import { silentLogger } from '@quorate/kit/logger';
-import type { TcpServer } from '../http/tcp-server';
+import type { ApiServices } from '../../platform/rpc/services';
 import { createPublicServer, type PublicServerDeps } from '../http-server';
-import { ADMIN_TOKEN } from './fake-access';
-import { type FakeServices, fakeServices } from './fake-services';
 
-export type ServedPublic = {
-  readonly url: string;
-  readonly services: FakeServices;
-  readonly close: () => Promise<void>;
-  readonly routes: TcpServer['routes'];
-};
+export type ServedPublic = Awaited<ReturnType<typeof servePublic>>;
 
-/** Starts a real public listener with fake services on a free port. */
-export const servePublic = async (
-  options: Partial<PublicServerDeps> & { readonly fake?: FakeServices } = {},
-): Promise<ServedPublic> => {
-  const { fake = fakeServices(), ...deps } = options;
+/** Starts a public listener on a free port. By default it has no services, like a replica that is still starting. */
+export const servePublic = async ({
+  fake,
+  ...deps
+}: Partial<PublicServerDeps> & { readonly fake?: ApiServices } = {}) => {
   const server = await createPublicServer({
-    services: () => fake,
+    services: () => fake ?? null,
     logger: silentLogger,
     certificate: null,
     dashboardDir: null,
@@ -25,8 +18,12 @@ export const servePublic = async (
     ...deps,
   });
   const { url } = await server.listen({ host: '127.0.23.1', port: 0 });
-  return { url, services: fake, close: () => server.close(), routes: server.routes };
+  return {
+    url,
+    services: fake as import('./fake-services').FakeServices,
+    close: () => server.close(),
+    routes: server.routes,
+  };
 };
 
-/** Request headers that authenticate with an administrator's API token. */
-export const asAdmin = { authorization: `Bearer ${ADMIN_TOKEN}` } as const;
+export const bearer = (token: string) => ({ authorization: `Bearer ${token}` });

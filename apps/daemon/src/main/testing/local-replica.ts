@@ -61,7 +61,10 @@ export type Run = {
 };
 
 type StartOptions = Partial<
-  Pick<RunOptions, 'failpoint' | 'accessTokenMs' | 'proxySettings' | 'quorumLostMs' | 'agentService' | 'onJobKinds'>
+  Pick<
+    RunOptions,
+    'failpoint' | 'accessTokenMs' | 'proxySettings' | 'quorumLostMs' | 'agentService' | 'onJobKinds' | 'onServices'
+  >
 >;
 
 /** A replica that a test can start, stop and call. */

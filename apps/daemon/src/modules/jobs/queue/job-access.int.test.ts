@@ -10,8 +10,8 @@ import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { appRouter } from '../../../api/router';
-import { actor } from '../../../api/testing/fake-access';
-import { fakeServices } from '../../../api/testing/fake-services';
+import { actor } from '../../../api/testing/actor';
+import { withMiddleware } from '../../../api/testing/with-middleware';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { ApiServices } from '../../../platform/rpc/services';
 import { fromTrpcError } from '../../../platform/rpc/trpc-error';
@@ -45,7 +45,7 @@ beforeAll(async () => {
   );
   const jobs = createJobsService({ etcd, clock, engine, replica: 'n1' });
   const jobFactory = createJobFactory({ engine, service: jobs, etcd, clock });
-  services = fakeServices({
+  services = withMiddleware({
     jobs,
     queues: createQueueSettings({ etcd, clock }),
     schedules: createSchedules({
@@ -56,7 +56,6 @@ beforeAll(async () => {
     }),
     workers: createExternalWorkers({ etcd, clock, random: Math.random, engine, replica: 'n1', signal }),
     mutations: {
-      ...fakeServices().mutations,
       recordRejection: async ({ action }) => void auditedRejections.push(action),
     },
   });

@@ -8,8 +8,8 @@ import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { createClusterKey } from '@quorate/pki/cluster-key';
 import { expect, onTestFinished } from 'vitest';
 import { appRouter } from '../../../api/router';
-import { actor } from '../../../api/testing/fake-access';
-import { fakeServices } from '../../../api/testing/fake-services';
+import { actor } from '../../../api/testing/actor';
+import { withMiddleware } from '../../../api/testing/with-middleware';
 import type { ApiContext } from '../../../platform/rpc/init';
 import { createExternalWorkers } from '../external-workers/external-workers';
 import type { Enqueuer } from '../lifecycle/enqueue';
@@ -72,7 +72,7 @@ export const startApiReplica = async (
   });
   const observedEngine = { ...engine, enqueuer: countWaitingRequests(engine.enqueuer, state) };
   const canClaim = () => state.canClaim;
-  const services = fakeServices({
+  const services = withMiddleware({
     jobs: createJobsService({ etcd, clock, engine, replica }),
     queues: createQueueSettings({ etcd, clock }),
     workers: createExternalWorkers({
@@ -85,7 +85,6 @@ export const startApiReplica = async (
       canClaim,
     }),
     mutations: {
-      ...fakeServices().mutations,
       recordRejection: async ({ action }) => void state.auditedRejections.push(action),
     },
   });

@@ -1,45 +1,21 @@
 /**
  * Checks that every input boundary enforces the same nesting limit, `DEPTH_MAX`. Deeper input of any shape is rejected
- * with `INPUT_TOO_DEEP`, and accepted input never overflows the stack. The listeners run with fake services.
+ * with `INPUT_TOO_DEEP`, and accepted input never overflows the stack.
  */
-import { mkdtemp, rm } from 'node:fs/promises';
 import http from 'node:http';
-import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { DEPTH_MAX, isTooDeep } from '@quorate/core/api/depth';
-import { silentLogger } from '@quorate/kit/logger';
 import fc from 'fast-check';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { readYaml } from '../config/yaml-source';
 import { validateRecord } from '../main/records';
+import { useRealApi } from '../main/testing/real-api';
 import { describeRecord } from '../modules/cluster-backups/browse/describe-record';
 import { keys } from '../platform/store/keys';
 import { createCodec } from '../platform/store/records';
-import { type AdminSocket, createAdminSocket } from './admin-socket';
-import { fakeServices } from './testing/fake-services';
-import { asAdmin, type ServedPublic, servePublic } from './testing/serve-public';
 
-const fake = fakeServices();
-let served: ServedPublic;
-let socket: AdminSocket;
-let dir: string;
-beforeAll(async () => {
-  dir = await mkdtemp(path.join(tmpdir(), 'depth-'));
-  served = await servePublic({ fake });
-  const state = { pid: 1, stage: 'serving' as const, memberName: 'n1', dataDir: '/data', log: [], error: null };
-  socket = await createAdminSocket({
-    services: () => fake,
-    local: { restart: () => undefined, state: () => state },
-    logger: silentLogger,
-  });
-  await socket.listen(path.join(dir, 's'));
-});
-afterAll(async () => {
-  await served.close();
-  await socket.close({ graceMs: 100 });
-  await rm(dir, { recursive: true, force: true });
-});
+const api = useRealApi('127.0.60.6');
 
 /** Generates JSON text of varying shape. `levels` is its exact nesting depth. */
 const nestedJson = fc
@@ -69,15 +45,15 @@ const nestedJson = fc
 
 type TestResponse = { readonly status: number; readonly text: string };
 const send = async (method: string, urlPath: string, body?: string): Promise<TestResponse> => {
-  const headers = { ...asAdmin, ...(body === undefined ? {} : { 'content-type': 'application/json' }) };
-  const response = await fetch(served.url + urlPath, { method, headers, ...(body === undefined ? {} : { body }) });
+  const headers = { ...api.as.admin, ...(body === undefined ? {} : { 'content-type': 'application/json' }) };
+  const response = await fetch(api.url + urlPath, { method, headers, ...(body === undefined ? {} : { body }) });
   return { status: response.status, text: await response.text() };
 };
 const sendToSocket = (urlPath: string, body: string): Promise<TestResponse> =>
   new Promise((resolve, reject) => {
     const request = http.request(
       {
-        socketPath: path.join(dir, 's'),
+        socketPath: path.join(api.replica.dataDir, 's'),
         path: urlPath,
         method: 'POST',
         headers: { 'content-type': 'application/json' },

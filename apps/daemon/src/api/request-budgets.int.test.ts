@@ -3,29 +3,29 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { BudgetOverrides } from '@quorate/core/projects/budgets';
-import { expect, it, onTestFinished } from 'vitest';
+import { beforeAll, expect, it } from 'vitest';
 import { WebSocket } from 'ws';
-import { actor } from './testing/fake-access';
-import { fakeBudgets } from './testing/fake-projects';
-import { fakeServices } from './testing/fake-services';
-import { asAdmin, servePublic } from './testing/serve-public';
+import { useRealApi } from '../main/testing/real-api';
+import { createRequestLimiter } from '../platform/budgets/request-limiter';
+import { createEchoConsoles } from './testing/echo-consoles';
 
-const headers = { authorization: 'Bearer qrt_api_member' };
-const member = actor({ role: 'member', projectRoles: { default: 'developer' }, budgetOwner: 'u-eve' });
+const api = useRealApi('127.0.60.3');
+let headers: { authorization: string };
+beforeAll(async () => {
+  headers = await api.createToken('eve', { role: 'member', projectRoles: { default: 'developer' } });
+});
 
 const serve = async (budgets: BudgetOverrides): Promise<string> => {
-  const { authenticate } = fakeServices();
-  const fake = fakeServices({
-    budgets: fakeBudgets(budgets),
-    authenticate: {
-      ...authenticate,
-      byBearer: (secret, origin) => (secret === 'qrt_api_member' ? member : authenticate.byBearer(secret, origin)),
-      byTicket: () => () => member,
-    },
+  const limiter = createRequestLimiter({
+    clock: { monotonic: () => 0 },
+    getProject: (name) => ({ name, spec: { budgets } }),
   });
-  const { url, close } = await servePublic({ fake });
-  onTestFinished(close);
-  return url;
+  const services = {
+    ...api.services,
+    budgets: { ...api.services.budgets, ...limiter },
+    consoles: createEchoConsoles(),
+  };
+  return (await api.serve({ services: () => services })).url;
 };
 
 it('serves a batch of the largest size', async () => {
@@ -43,7 +43,7 @@ it('counts each call of a batch, and then responds with Retry-After', async () =
     expect([response.status, response.headers.get('retry-after')]).toEqual([429, '10']);
     expect(await response.text()).toContain('--budget requestsPerMinute=LIMIT');
   }
-  expect((await fetch(`${url}/v1/projects`, { headers: asAdmin })).status).toBe(200);
+  expect((await fetch(`${url}/v1/projects`, { headers: api.as.admin })).status).toBe(200);
 });
 
 it.each(['/openapi.json', '/v1/unknown'])('counts a request for %s, which reaches no procedure', async (path) => {
@@ -103,5 +103,5 @@ it("does not let a member slow down a migration, which holds one of a node's few
   };
   const slow = { bytesPerSecond: 2 ** 20 };
   expect(await isForbidden(headers, slow)).toBe(true);
-  expect([await isForbidden(headers, {}), await isForbidden(asAdmin, slow)]).toEqual([false, false]);
+  expect([await isForbidden(headers, {}), await isForbidden(api.as.admin, slow)]).toEqual([false, false]);
 });

@@ -1,4 +1,4 @@
-// Tests the console WebSocket on a real public listener, with fake VM consoles that echo their input.
+// Tests the console WebSocket on a real replica, with guests that echo their input.
 
 import { once } from 'node:events';
 import http from 'node:http';
@@ -7,25 +7,24 @@ import { CONSOLE_MESSAGE_BYTES, parseCloseError } from '@quorate/client/console-
 import { VmConsoleSchema } from '@quorate/core/api/vm-console';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { WebSocket } from 'ws';
+import { useRealApi } from '../../main/testing/real-api';
 import { MAX_VIEWERS_PER_VM } from '../../modules/vms/consoles/service';
-import { LOCAL_ADMINISTRATOR } from '../../platform/rpc/actor';
-import { ACCESS_TOKEN, OPERATOR_TOKEN, SCOPED_TOKEN, VIEWER_TOKEN } from '../testing/fake-access';
-import { fakeConsoles } from '../testing/fake-consoles';
-import { fakeServices } from '../testing/fake-services';
-import { asAdmin, servePublic } from '../testing/serve-public';
+import { createEchoConsoles } from '../testing/echo-consoles';
 
 const OTHER_REPLICA = 'https://n2.example:8080';
 const PATH = '/v1/vms/web/console/socket';
-const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
+const api = useRealApi('127.0.60.4');
 
 const serve = async () => {
-  const consoles = fakeConsoles();
-  const served = await servePublic({ fake: fakeServices({ consoles }), publicUrls: () => [OTHER_REPLICA] });
-  onTestFinished(served.close);
-  const requestTicket = (name: string, token = OPERATOR_TOKEN) =>
+  const consoles = createEchoConsoles();
+  const served = await api.serve({
+    services: () => ({ ...api.services, consoles }),
+    publicUrls: () => [OTHER_REPLICA],
+  });
+  const requestTicket = (name: string, caller = api.as.operator) =>
     fetch(`${served.url}/v1/vms/${name}/console`, {
       method: 'POST',
-      headers: { ...bearer(token), 'content-type': 'application/json' },
+      headers: { ...caller, 'content-type': 'application/json' },
       body: '{}',
     });
   const dial = (path: string, protocols: readonly string[], headers: Record<string, string>) => {
@@ -38,7 +37,8 @@ const serve = async () => {
     consoles,
     guests: consoles.opened,
     requestTicket,
-    ticket: async (token?: string) => VmConsoleSchema.parse(await (await requestTicket('web', token)).json()).protocols,
+    ticket: async (caller?: typeof api.as.admin) =>
+      VmConsoleSchema.parse(await (await requestTicket('web', caller)).json()).protocols,
     open: async (protocols: readonly string[], headers: Record<string, string> = {}) => {
       const socket = dial(PATH, protocols, headers);
       const received: Buffer[] = [];
@@ -70,8 +70,8 @@ describe('VM console socket', () => {
   it('rejects missing credentials, viewers, other scopes, other sites and wrong tickets before contacting the node', async () => {
     const { getRejectionCode, ticket, guests } = await serve();
     expect(await getRejectionCode(PATH, [])).toBe('UNAUTHENTICATED');
-    expect(await getRejectionCode(PATH, [], bearer(VIEWER_TOKEN))).toBe('FORBIDDEN');
-    expect(await getRejectionCode(PATH, [], bearer(SCOPED_TOKEN))).toBe('FORBIDDEN');
+    expect(await getRejectionCode(PATH, [], api.as.viewer)).toBe('FORBIDDEN');
+    expect(await getRejectionCode(PATH, [], api.as.scoped)).toBe('FORBIDDEN');
     expect(await getRejectionCode(PATH, ['binary', 'made.up'])).toBe('FORBIDDEN');
     expect(await getRejectionCode(PATH, await ticket(), { origin: 'https://evil.example' })).toBe('CROSS_SITE');
     expect(await getRejectionCode(`${PATH}?kind=vnc`, await ticket())).toBe('FORBIDDEN');
@@ -81,11 +81,11 @@ describe('VM console socket', () => {
 
   it('limits a tunnel to operators, and its ticket to one port of one VM', async () => {
     const { getRejectionCode, ticket, url } = await serve();
-    const headers = { ...bearer(OPERATOR_TOKEN), 'content-type': 'application/json' };
+    const headers = { ...api.as.operator, 'content-type': 'application/json' };
     const response = await fetch(`${url}/v1/vms/web/tunnel`, { method: 'POST', headers, body: '{"port":22}' });
     const { path, protocols } = VmConsoleSchema.parse(await response.json());
-    expect(await getRejectionCode(path, [], bearer(VIEWER_TOKEN))).toBe('FORBIDDEN');
-    expect(await getRejectionCode(path, [], bearer(SCOPED_TOKEN))).toBe('FORBIDDEN');
+    expect(await getRejectionCode(path, [], api.as.viewer)).toBe('FORBIDDEN');
+    expect(await getRejectionCode(path, [], api.as.scoped)).toBe('FORBIDDEN');
     expect(await getRejectionCode(path, await ticket())).toBe('FORBIDDEN');
     for (const other of [path.replace('22', '23'), path.replace('web', 'db'), PATH])
       expect(await getRejectionCode(other, protocols)).toBe('FORBIDDEN');
@@ -96,7 +96,7 @@ describe('VM console socket', () => {
     ['tunnel', '{"port":22}'],
   ])('does not open a %s of another VM that has taken the name since the ticket was issued', async (type, body) => {
     const { getRejectionCode, url, consoles } = await serve();
-    const headers = { ...asAdmin, 'content-type': 'application/json' };
+    const headers = { ...api.as.admin, 'content-type': 'application/json' };
     const response = await fetch(`${url}/v1/vms/web/${type}`, { method: 'POST', headers, body });
     const { path, protocols, vmId } = VmConsoleSchema.parse(await response.json());
     const vm = { id: vmId, name: 'web', node: 'n1' };
@@ -105,16 +105,15 @@ describe('VM console socket', () => {
     const forged = protocols.map((protocol) => protocol.replace(vmId, 'other'));
     expect(await getRejectionCode(path, forged)).toBe('FORBIDDEN');
     find.mockResolvedValueOnce(vm);
-    expect(await getRejectionCode(path, [], asAdmin)).toBe('NOT_FOUND');
+    expect(await getRejectionCode(path, [], api.as.admin)).toBe('NOT_FOUND');
   });
 
   it("checks the role in the VM's current project before contacting the node", async () => {
-    const { getRejectionCode, open, ticket, services, consoles, guests } = await serve();
-    const developer = { ...LOCAL_ADMINISTRATOR, role: 'member', projectRoles: { default: 'developer' } } as const;
-    vi.spyOn(services.authenticate, 'byTicket').mockReturnValue(() => developer);
-    await open(await ticket());
+    const { getRejectionCode, open, ticket, consoles, guests } = await serve();
+    const developer = await api.createToken('eve', { role: 'member', projectRoles: { default: 'developer' } });
+    await open(await ticket(developer));
     vi.spyOn(consoles, 'find').mockResolvedValue({ id: 'web', name: 'web', node: 'n1', findProject: () => 'shop' });
-    expect(await getRejectionCode(PATH, await ticket())).toBe('FORBIDDEN');
+    expect(await getRejectionCode(PATH, await ticket(developer))).toBe('FORBIDDEN');
     expect(guests).toHaveLength(1);
   });
 
@@ -122,15 +121,16 @@ describe('VM console socket', () => {
     const { requestTicket, getRejectionCode, url } = await serve();
     expect(await (await requestTicket('nobody')).json()).toMatchObject({ code: 'NOT_FOUND' });
     expect(await (await requestTicket('far')).json()).toMatchObject({ code: 'NODE_UNREACHABLE' });
-    expect(await getRejectionCode('/v1/vms/firmware/console/socket?kind=vnc', [], asAdmin)).toBe('VM_STATE');
-    expect(await (await fetch(url + PATH, { headers: asAdmin })).json()).toMatchObject({ code: 'INVALID_INPUT' });
+    expect(await getRejectionCode('/v1/vms/stopped/console/socket?kind=vnc', [], api.as.admin)).toBe('VM_STATE');
+    expect(await (await fetch(url + PATH, { headers: api.as.admin })).json()).toMatchObject({ code: 'INVALID_INPUT' });
   });
 
   it('closes when its session ends, and leaves other consoles open', async () => {
-    const { open, ticket, services, guests } = await serve();
-    const sessionConsole = await open(await ticket(ACCESS_TOKEN));
-    const tokenConsole = await open([], asAdmin);
-    services.endSession();
+    const { open, ticket, guests } = await serve();
+    const session = await api.signIn();
+    const sessionConsole = await open(await ticket(session.headers));
+    const tokenConsole = await open([], api.as.admin);
+    await session.end();
     expect(await sessionConsole.closed).toBe('SESSION_EXPIRED');
     expect(guests.map(({ destroyed }) => destroyed)).toEqual([true, false]);
     guests[1]?.push(null);
@@ -150,14 +150,14 @@ describe('VM console socket', () => {
 
   it('applies backpressure to the node without losing data', async () => {
     const { open, guests } = await serve();
-    const { socket, received } = await open([], asAdmin);
+    const { socket, received } = await open([], api.as.admin);
     await vi.waitFor(() => expect(received().length).toBeGreaterThan(0));
     const before = received().length;
     const chunk = Buffer.alloc(2 ** 20);
     const count = 48;
     socket.pause();
     for (let sent = 0; sent < count; sent += 1) guests[0]?.push(chunk);
-    await open([], asAdmin);
+    await open([], api.as.admin);
     expect(guests[0]?.readableLength).toBeGreaterThan((count / 2) * chunk.length);
     socket.resume();
     await vi.waitFor(() => expect(received().length).toBe(before + count * chunk.length), {
@@ -168,7 +168,7 @@ describe('VM console socket', () => {
 
   it('answers pings, but does not buffer pongs for a viewer that is not reading', async () => {
     const { open, guests } = await serve();
-    const { socket, received } = await open([], asAdmin);
+    const { socket, received } = await open([], api.as.admin);
     socket.ping();
     await once(socket, 'pong');
     const before = received().length;
@@ -189,7 +189,7 @@ describe('VM console socket', () => {
 
   it('serves a request that offers a non-WebSocket upgrade normally, including its body', async () => {
     const { url } = await serve();
-    const headers = { ...asAdmin, connection: 'upgrade', upgrade: 'h2c', 'content-type': 'application/json' };
+    const headers = { ...api.as.admin, connection: 'upgrade', upgrade: 'h2c', 'content-type': 'application/json' };
     const [response] = await once(
       http.request(`${url}/v1/vms/web/console`, { method: 'POST', headers }).end('{"kind":"vnc"}'),
       'response',
