@@ -6,6 +6,14 @@ import { root } from './paths.mjs';
 
 const documents = readDocuments();
 
+const MAX_HAND_WRITTEN_WORDS = 90_000;
+/** The pages that tests generate from the source. */
+const GENERATED_PAGES = [
+  'docs/concepts/failure-scenarios.md',
+  'docs/troubleshooting/README.md',
+  ...['access', 'api', 'cli', 'config', 'errors', 'exit-reasons', 'opentofu'].map((name) => `docs/reference/${name}.md`),
+];
+
 describe('the Markdown documents', () => {
   it.each([...documents].map(([path, text]) => ({ path, text })))('$path has no broken links', ({ path, text }) => {
     const broken = findLinks(text).filter((target) => {
@@ -22,6 +30,13 @@ describe('the Markdown documents', () => {
     const listed = findLinks(documents.get('docs/README.md') ?? '').map((target) => normalize(join('docs', target)));
     const pages = [...documents.keys()].filter((path) => /^docs\/(?!README|decisions)/.test(path));
     expect(pages.filter((path) => !listed.includes(path))).toEqual([]);
+  });
+
+  it('have at most 90,000 hand-written words in docs/, without the design decisions', () => {
+    const words = [...documents]
+      .filter(([path]) => /^docs\/(?!decisions\/)/.test(path) && !GENERATED_PAGES.includes(path))
+      .flatMap(([, text]) => text.match(/\S+/g) ?? []);
+    expect(words.length).toBeLessThanOrEqual(MAX_HAND_WRITTEN_WORDS);
   });
 
   it('start with a title and an introductory paragraph', () => {

@@ -72,7 +72,7 @@ const install: readonly Step[] = [
     'systemctl daemon-reload',
   ]),
   run(2, ['systemctl enable', 'quorated init --user admin'], { after: `keep PIN "$(quorated ca fingerprint)"` }),
-  run(0, 'quorate host add', { after: 'voters 3' }),
+  run(0, 'quorate host add --url', { after: 'voters 3' }),
   run(1, ['sudoedit', 'quorated config check', 'systemctl restart', 'quorated config show'], {
     before: `printf '#!/bin/sh\\nfor file; do :; done; echo "log: {level: debug}" >> "$file"' > /root/editor; chmod +x /root/editor; export EDITOR=/root/editor`,
     expectedOutput: /debug/,
@@ -178,6 +178,7 @@ const automation: readonly Step[] = [
   run(3, ['quorate config list', 'quorate logout'], { expectedOutput: /production/ }),
 ];
 
+const APPLY_RESTORE = 'quorate cluster restore apply quorate-';
 const SET_POLICY = 'quorate cluster backup policy set';
 const CREATE_NIGHTLY = `quorate job schedule set nightly --cron '0 3 * * *' --kind report.make`;
 const HAS_NIGHTLY = 'quorate job schedule list | grep nightly';
@@ -204,7 +205,7 @@ const backups: readonly Step[] = [
     after: `${HAS_NIGHTLY}; keep ID "$(quorate cluster backup restore-records --undo | grep -oE '[0-9a-f]{32}' | sed -n 1p)"`,
   }),
   run(0, 'quorate cluster backup restore-records --undo ID', { after: HAS_NO_SCHEDULES }),
-  run(0, ['quorate cluster restore apply', 'quorate cluster restore status'], {
+  run(0, [APPLY_RESTORE, 'quorate cluster restore status'], {
     after: `${HAS_NO_SCHEDULES}; ${SAVE_RESTORE_ID}`,
   }),
   run(
@@ -219,7 +220,7 @@ const backups: readonly Step[] = [
     },
   ),
   run(0, 'quorate cluster restore undo', { after: `${HAS_NO_SCHEDULES}; voters 3` }),
-  run(0, 'quorate cluster restore apply', { after: SAVE_RESTORE_ID }),
+  run(0, APPLY_RESTORE, { after: SAVE_RESTORE_ID }),
   ...checkRestoreAndStop,
   ...[0, 1, 2].map((host) => run(host, ['quorated restore undo', START])),
   setUp(0, `voters 3; soon '${HAS_NO_SCHEDULES}'`),
@@ -297,7 +298,11 @@ const lostQuorum: readonly Step[] = [
   ...[1, 2, 3].map((host) => setUp(host, STOP)),
   run(
     0,
-    ['quorate cluster recover status', 'quorate cluster recover apply --dry-run', 'quorate cluster recover apply'],
+    [
+      'quorate cluster recover status',
+      'quorate cluster recover apply --dry-run',
+      'quorate cluster recover apply --confirm',
+    ],
     {
       before: `keep WORD quorate-0-g2; soon 'quorate cluster recover status --json | jq -e ".rejection == null"'; cp -a /var/lib/quorate /var/lib/unrecovered`,
       after: 'voters 1',
@@ -322,12 +327,12 @@ const keyRotation: readonly Step[] = [
   ...threeReplicas,
   run(0, 'quorate cluster rotate --key'),
   run(0, 'quorate task list', { expectedOutput: /cluster key/ }),
-  run(0, [`${ROTATE} start --yes`, 'quorate task cancel ca.rotate'], { after: waitForRotation('canceled') }),
-  run(0, [`${ROTATE} start --pause`, 'quorate cluster certificate show --ca', 'quorate task show ca.rotate'], {
+  run(0, [`${ROTATE} --yes`, 'quorate task cancel ca.rotate'], { after: waitForRotation('canceled') }),
+  run(0, [`${ROTATE} --pause`, 'quorate cluster certificate show --ca', 'quorate task show ca.rotate'], {
     after: '[ $(grep -c BEGIN cluster-cas.crt) = 2 ]',
   }),
   run(0, 'quorate task resume ca.rotate', { after: waitForRotation('succeeded') }),
-  run(0, `${ROTATE} start`, { after: `${waitForRotation('succeeded')}; [ $(quorated ca fingerprint) != $PIN ]` }),
+  run(0, ROTATE, { after: `${waitForRotation('succeeded')}; [ $(quorated ca fingerprint) != $PIN ]` }),
 ];
 
 const hostReplacement: readonly Step[] = [
@@ -368,7 +373,7 @@ const upgrades: readonly Step[] = [
 const hostOperations: readonly Step[] = [
   ...threeReplicas,
   ...[0, 1, 2].map((host) => setUp(host, ': > /etc/apt/sources.list')),
-  run(0, 'quorate host maintenance', { expectedOutput: /can be shut down/ }),
+  run(0, 'quorate host maintenance quorate-1', { expectedOutput: /can be shut down/ }),
   run(0, ['quorate host maintenance --end', 'quorate host update --check', 'quorate host update --list']),
   run(0, ['quorate host reboot', 'quorate host update --all', 'quorate task show host.update'], {
     expectedOutput: /up to date/,

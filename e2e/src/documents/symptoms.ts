@@ -29,14 +29,14 @@ const GROUPS: readonly SymptomGroup[] = [
         symptom: 'Writes pause for one or two seconds',
         cause: 'The etcd leader failed, and the remaining voters elected a new leader.',
         fix: 'Run `quorate cluster events` to see the leader changes. If the leader changes often, check the disk and network latency of the replicas.',
-        guide: 'getting-started/requirements#timers',
+        guide: 'guides/control-plane#timers',
       },
       {
         symptom: 'One replica is down',
         cause:
           'The host or its daemon has failed. The cluster keeps working while it has a quorum, but tolerates one less failure.',
         fix: 'Restart the replica. If the host is permanently lost, run `quorate cluster member remove NAME` and add a new replica.',
-        guide: 'guides/replace-a-host#remove-a-replica',
+        guide: 'guides/replace-a-host#remove-a-host',
       },
       {
         symptom: 'All writes fail with NO_SPACE',
@@ -66,7 +66,7 @@ const GROUPS: readonly SymptomGroup[] = [
         symptom: 'The CLI fails with DAEMON_UNREACHABLE on a replica',
         cause: 'The daemon is not running, or your user cannot access the admin socket.',
         fix: 'Check the daemon with `systemctl status quorated`. If the daemon is running, repeat the command with `sudo`.',
-        guide: 'guides/hosts#if-a-replica-does-not-become-ready',
+        guide: 'guides/control-plane#if-a-replica-does-not-become-ready',
       },
       {
         symptom: 'A new host cannot join the cluster',
@@ -128,7 +128,7 @@ const GROUPS: readonly SymptomGroup[] = [
         symptom: 'A user, schedule or other record was deleted by mistake',
         cause: 'A user or an API client deleted the record. `quorate cluster audit list` shows who made the change.',
         fix: 'Run `quorate cluster backup restore-records BACKUP --path PATH` to restore only that record from a cluster backup.',
-        guide: 'guides/browse-backups',
+        guide: 'guides/restore-a-cluster#restore-records',
       },
       {
         symptom: 'Much of the cluster state is wrong',

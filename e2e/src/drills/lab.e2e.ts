@@ -101,10 +101,10 @@ describe('the lab', () => {
       'docs/getting-started/quick-start.md',
       await runDocument(cluster, 'docs/getting-started/quick-start.md'),
     );
-    expect(stdout).toMatch(/2 VMs are not protected[\s\S]*3 of 3 voters reachable[\s\S]*nightly/);
+    expect(stdout).toMatch(/2 VMs are not protected[\s\S]*quorate-2 is down/);
     const vms = await createVmHelpers(cluster.replica(0)).listVms();
     expect(vms.map(({ metadata, status }) => `${metadata.name} ${status.state} on ${status.node}`)).toEqual([
-      expect.stringMatching(/^demo-restored running on quorate-[01]$/),
+      expect.stringMatching(/^demo-web-restored running on quorate-[01]$/),
       expect.stringMatching(/^demo-web running on quorate-[01]$/),
       'demo-worker running on quorate-1',
     ]);
@@ -115,7 +115,7 @@ describe('the lab', () => {
     cluster.replica(2).start();
     await cluster.waitVoters(cluster.replica(0), REPLICA_NAMES, 30_000);
     for (const line of [
-      'vm wait --restore demo-restored',
+      'vm wait --restore demo-web-restored',
       'backup policy delete demo-nightly --yes',
       ...vms.map(({ metadata }) => `vm delete ${metadata.name} --yes`),
     ])
@@ -124,6 +124,12 @@ describe('the lab', () => {
 
   it('runs every runnable command in the documentation', { timeout: 600_000 }, async () => {
     const cluster = getCluster();
+    // The guide to restoring records needs a backup that contains this schedule.
+    for (const line of [
+      'job schedule set nightly --every 24h --kind report.make',
+      'cluster backup create --replica quorate-0 --wait',
+    ])
+      expectSuccess(line, await cluster.replica(0).quorate(line.split(' ')));
     const { stdout } = expectSuccess(
       'quorate cluster backup list',
       await cluster.replica(0).quorate(['cluster', 'backup', 'list']),

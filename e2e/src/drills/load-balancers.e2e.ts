@@ -1,6 +1,6 @@
 /**
  * Runs HAProxy (to all replicas, and to the leader only), nginx and keepalived with the configurations from
- * docs/guides/reverse-proxy.md, with one writer through each. The leader is partitioned, the next leader is killed, and
+ * docs/guides/proxies.md, with one writer through each. The leader is partitioned, the next leader is killed, and
  * no acknowledged write may be lost.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -203,7 +203,7 @@ const configure = (cluster: Cluster): Record<keyof typeof FRONTENDS, string> => 
     'site.pem',
     ['crt', 'key'].map((part) => readFileSync(path.join(dataDir, `pki/server.${part}`), 'utf8')).join(''),
   );
-  const blocks = findCodeBlocks(readDocuments('docs').get('docs/guides/reverse-proxy.md') ?? '');
+  const blocks = findCodeBlocks(readDocuments('docs').get('docs/guides/proxies.md') ?? '');
   const block = (blockLanguage: string, withNote = ''): string =>
     (blocks.find(({ language, note }) => language === blockLanguage && note === withNote)?.text ?? '')
       .replaceAll('10.0.0.100', VIRTUAL_IP)

@@ -1,5 +1,5 @@
 /**
- * Runs HAProxy, Caddy and nginx in front of real replicas with the configurations from docs/guides/reverse-proxy.md,
+ * Runs HAProxy, Caddy and nginx in front of real replicas with the configurations from docs/guides/proxies.md,
  * both at the site root and under a path prefix. Only addresses, host names and file paths are substituted.
  */
 import { randomBytes } from 'node:crypto';
@@ -132,7 +132,7 @@ const configure = (cluster: Cluster, program: ProxySpec, hasPathPrefix: boolean)
     ['crt', 'key'].map((part) => readFileSync(path.join(dataDir, `pki/server.${part}`), 'utf8')).join(''),
     { mode: 0o600 },
   );
-  const blocks = findCodeBlocks(readDocuments('docs').get('docs/guides/reverse-proxy.md') ?? '').filter(
+  const blocks = findCodeBlocks(readDocuments('docs').get('docs/guides/proxies.md') ?? '').filter(
     ({ language }) => language === program.language,
   );
   const [text = '', lines = ''] = ['', 'below'].map(

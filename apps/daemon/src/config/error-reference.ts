@@ -37,12 +37,12 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
   },
   { page: 'troubleshooting/failed-join.md#the-join-was-rolled-back', codes: ['JOIN_ROLLED_BACK', 'JOIN_NOT_ACTIVE'] },
   {
-    page: 'getting-started/add-replicas.md#adopt-a-running-host',
+    page: 'guides/add-hosts.md#adopt-a-running-host',
     codes: ['HOST_UNREACHABLE', 'HOST_FINGERPRINT_MISMATCH', 'HOST_CREDENTIAL_REFUSED', 'HOST_REFUSED'],
   },
   { page: 'guides/authentication.md#secrets-that-are-shown-once', codes: ['SECRET_NOT_DELIVERED'] },
   { page: 'guides/configuration.md#fix-configuration-errors', codes: ['CONFIG_INVALID', 'FILE_PERMISSION_DENIED'] },
-  { page: 'getting-started/requirements.md#timers', codes: ['TIMER_PROFILE_UNSAFE'] },
+  { page: 'guides/control-plane.md#timers', codes: ['TIMER_PROFILE_UNSAFE'] },
   {
     page: 'guides/authentication.md#troubleshoot-sign-in-problems',
     codes: [
@@ -59,7 +59,7 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
     codes: ['SETUP_NEEDED', 'SETUP_DONE', 'SETUP_SECRET_INVALID'],
   },
   { page: 'guides/authentication.md#roles', codes: ['UNAUTHENTICATED', 'FORBIDDEN'] },
-  { page: 'guides/reverse-proxy.md#cross-origin-requests', codes: ['CROSS_SITE'] },
+  { page: 'guides/proxies.md#cross-origin-requests', codes: ['CROSS_SITE'] },
   { page: 'troubleshooting/lost-quorum.md', codes: ['NO_QUORUM', 'RECOVERY_REFUSED', 'RECOVERY_UNFINISHED'] },
   {
     page: 'troubleshooting/lost-quorum.md#rejoin-an-old-replica',
@@ -89,7 +89,7 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
   },
   { page: 'guides/vm-backups.md#verification', codes: ['BACKUP_VERIFICATION_FAILED'] },
   { page: 'guides/virtual-machines.md#states', codes: ['VM_STATE', 'VM_BUSY', 'VM_SHUTDOWN_TIMEOUT'] },
-  { page: 'guides/replace-a-host.md#remove-a-replica', codes: ['MEMBER_REMOVE_UNSAFE', 'MEMBER_REMOVE_REFUSED'] },
+  { page: 'guides/replace-a-host.md#remove-a-host', codes: ['MEMBER_REMOVE_UNSAFE', 'MEMBER_REMOVE_REFUSED'] },
   { page: 'troubleshooting/full-or-corrupt-database.md#recover-from-a-full-database', codes: ['NO_SPACE'] },
   {
     page: 'troubleshooting/full-or-corrupt-database.md#rebuild-a-member-with-inconsistent-data',
@@ -132,7 +132,7 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
     codes: ['JOB_FAILED', 'JOB_CANCELLED', 'JOB_QUARANTINED', 'JOB_NOT_ALLOWED', 'DEPENDENCY_FAILED'],
   },
   { page: 'guides/jobs.md#job-history-and-backpressure', codes: ['JOB_BACKLOG_FULL', 'JOB_EVICTED'] },
-  { page: 'guides/canceling-operations.md#after-the-commit-point', codes: ['JOB_COMMITTED'] },
+  { page: 'guides/tasks.md#after-the-commit-point', codes: ['JOB_COMMITTED'] },
   { page: 'guides/jobs.md#queues-and-limits', codes: ['TOO_MANY_UPDATES'] },
   { page: 'guides/api-and-automation.md#when-the-result-of-a-change-is-unknown', codes: ['OUTCOME_UNKNOWN'] },
   { page: 'guides/api-and-automation.md#prevent-conflicting-updates', codes: ['STALE_EDIT'] },

@@ -85,7 +85,7 @@ export const routes: readonly Route[] = [
     path: '/hosts',
     label: 'Hosts',
     icon: Server,
-    help: 'guides/nodes',
+    help: 'guides/add-hosts',
     page: createLazyComponent(() => import('./hosts/hosts-route').then((file) => file.HostsRoute)),
   },
   {
@@ -106,14 +106,14 @@ export const routes: readonly Route[] = [
     path: '/replicas',
     label: 'Replicas',
     icon: Boxes,
-    help: 'guides/replica-roles',
+    help: 'guides/control-plane',
     page: createLazyComponent(() => import('./replicas/replicas-route').then((file) => file.ReplicasRoute)),
   },
   {
     path: '/join',
     label: 'Add replica',
     icon: PlugZap,
-    help: 'getting-started/add-replicas',
+    help: 'guides/add-hosts',
     page: createLazyComponent(() => import('./join/join-route').then((file) => file.JoinRoute)),
   },
   {

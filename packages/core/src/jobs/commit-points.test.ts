@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { COMMIT_POINTS, canRetryJob } from './commit-points';
 
-const GUIDE = new URL('../../../../docs/guides/canceling-operations.md', import.meta.url);
+const GUIDE = new URL('../../../../docs/guides/tasks.md', import.meta.url);
 
 describe('commit points', () => {
   it('are in the tables of the guide for every built-in kind', () => {

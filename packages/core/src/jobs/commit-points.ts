@@ -1,6 +1,6 @@
 /**
  * Declares for every built-in job kind when its effect becomes final. A new kind does not compile until it has an entry
- * here, and a test requires a row in docs/guides/canceling-operations.md.
+ * here, and a test requires a row in docs/guides/tasks.md.
  */
 import { type BuiltInKind, builtInRule, canRetryKind } from './built-in-kinds';
 import type { JobPhase } from './phase';

@@ -122,7 +122,7 @@ export const GUIDES: readonly PaletteLink[] = [
     'defrag compact nospace quota full corrupt',
   ],
   ['Monitor with Prometheus', 'guides/monitoring', 'grafana metrics'],
-  ['Reverse proxies and load balancers', 'guides/reverse-proxy', 'nginx haproxy proxy'],
+  ['Reverse proxies and load balancers', 'guides/proxies', 'nginx haproxy proxy'],
   ['Troubleshooting', 'troubleshooting/', 'symptoms error problem cause debug help'],
   ['Documentation', '', 'docs manual guide help', 'member'],
 ];

@@ -72,6 +72,6 @@ const Footnote = () => (
   <p>
     A host that was installed from the image shows the setup secret on its console. On every host, root can read it in
     the file <code className="font-mono break-all">/var/lib/quorate/setup-secret</code>.{' '}
-    <DocumentLink to="getting-started/first-boot">Learn more</DocumentLink>
+    <DocumentLink to="getting-started/install#first-boot">Learn more</DocumentLink>
   </p>
 );

@@ -39,7 +39,7 @@ export const hostChecks = {
     },
   }),
   NODE_NOT_READY: defineCheck<SilentHostFacts>({
-    guide: 'guides/nodes#troubleshooting',
+    guide: 'guides/add-hosts#troubleshooting',
     button: BUTTONS.hosts,
     example: { name: 'host-4', since: '2026-06-06T03:15:00.000Z', vms: [] },
     find: (view) => findSilentNodes(view).filter(({ isHostDown }) => !isHostDown),

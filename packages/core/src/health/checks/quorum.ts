@@ -77,7 +77,7 @@ export const quorumChecks = {
     readonly down: readonly string[];
     readonly recovered?: HealthView['recovered'];
   }>({
-    guide: 'getting-started/add-replicas',
+    guide: 'guides/add-hosts',
     example: { voters: 3, reachable: 2, down: ['quorate-1'] },
     find: (view) => {
       const { quorum, recovered } = view;
@@ -113,7 +113,7 @@ export const quorumChecks = {
     },
   }),
   EVEN_VOTERS: defineCheck<{ readonly voters: number; readonly toleranceNominal: number }>({
-    guide: 'getting-started/requirements#number-of-replicas',
+    guide: 'getting-started/requirements#number-of-hosts',
     example: { voters: 4, toleranceNominal: 1 },
     find: ({ quorum }) => (quorum.voters > 2 && quorum.hasQuorum && quorum.voters % 2 === 0 ? [quorum] : []),
     describe: ({ voters, toleranceNominal }) => ({
@@ -151,7 +151,7 @@ export const quorumChecks = {
     readonly newerGeneration: number;
     readonly isBlocking: boolean;
   }>({
-    guide: 'troubleshooting/lost-quorum#a-node-reports-a-newer-generation',
+    guide: 'troubleshooting/lost-quorum#a-host-reports-a-newer-generation',
     example: { generation: 1, holder: 'node-1', newerGeneration: 2, isBlocking: true },
     find: ({ reportedGeneration, generation }) => (reportedGeneration ? [{ generation, ...reportedGeneration }] : []),
     describe: ({ generation, holder, newerGeneration, isBlocking }) => ({

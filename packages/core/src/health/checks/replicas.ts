@@ -25,7 +25,7 @@ export const replicaChecks = {
     readonly lastContactAt: string | null;
     readonly reportedError: { readonly reason: string; readonly remedy: string } | null;
   }>({
-    guide: 'guides/hosts#if-a-replica-does-not-become-ready',
+    guide: 'guides/control-plane#if-a-replica-does-not-become-ready',
     example: { name: 'quorate-1', lastContactAt: null, reportedError: null },
     find: ({ members, peerErrors, rejoins }) =>
       members
@@ -55,7 +55,7 @@ export const replicaChecks = {
           },
   }),
   REPLICAS_SLOW: defineCheck<{ readonly names: readonly string[] }>({
-    guide: 'guides/replica-roles#slow-replicas',
+    guide: 'guides/control-plane#slow-replicas',
     example: { names: ['quorate-1', 'quorate-2'] },
     find: ({ members, recentlySlow = [], quorum }) => {
       const names = members
@@ -76,7 +76,7 @@ export const replicaChecks = {
     }),
   }),
   MEMBER_IN_MAINTENANCE: defineCheck<Maintenance & { readonly name: string; readonly isUp: boolean }>({
-    guide: 'guides/hosts#maintenance-mode-of-a-replica',
+    guide: 'guides/control-plane#maintenance-mode-of-a-replica',
     example: {
       name: 'quorate-1',
       until: '2026-03-01T11:00:00.000Z',
@@ -143,7 +143,7 @@ export const replicaChecks = {
     readonly reason: string;
     readonly remedy: string | null;
   }>({
-    guide: 'guides/hosts#if-a-replica-does-not-become-ready',
+    guide: 'guides/control-plane#if-a-replica-does-not-become-ready',
     example: { name: 'quorate-1', restarts: 1, reason: 'r', remedy: null },
     find: (view) => (view.etcdRestarting ? [{ name: selfName(view), ...view.etcdRestarting }] : []),
     describe: ({ name, restarts, reason, remedy }) => ({
@@ -156,7 +156,7 @@ export const replicaChecks = {
     }),
   }),
   MODE_IGNORED: defineCheck<{ readonly name: string }>({
-    guide: 'getting-started/add-replicas#join-with-a-configuration-file',
+    guide: 'guides/add-hosts#join-with-a-configuration-file',
     example: { name: 'quorate-1' },
     find: (view) => (view.modeIgnored ? [{ name: selfName(view) }] : []),
     describe: ({ name }) => ({

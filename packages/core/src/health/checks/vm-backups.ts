@@ -54,7 +54,7 @@ export const vmBackupChecks = {
     }),
   }),
   SITE_BACKUP_INCOMPLETE: definePublishedCheck<{ readonly kind: 'file' | 'image'; readonly name: string }>({
-    guide: 'guides/site-recovery#files-and-images',
+    guide: 'guides/disaster-recovery#files-and-images',
     button: { label: 'View site recovery', href: '/recovery' },
     example: [{ kind: 'image', name: 'golden' }],
     describe: (missing) => ({

@@ -107,7 +107,7 @@ export const vmChecks = {
     }),
   }),
   NODE_KVM_UNAVAILABLE: definePublishedCheck<{ readonly node: string; readonly reason: string }>({
-    guide: 'guides/nodes#kvm-and-emulation',
+    guide: 'guides/add-hosts#kvm-and-emulation',
     button: BUTTONS.hosts,
     example: [{ node: 'host-4', reason: '/dev/kvm does not exist' }],
     describe: (nodes) => ({
