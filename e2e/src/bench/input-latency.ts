@@ -104,7 +104,7 @@ const typeFilters = async (page: Page): Promise<readonly number[]> => {
 };
 
 const openMembers = async (page: Page, cluster: Cluster, url: string): Promise<readonly number[]> => {
-  await page.goto(`${url}/replicas`);
+  await page.goto(`${url}/control-plane`);
   const { dialog } = createDashboardPage(page);
   await page.getByRole('button', { name: 'quorate-1', exact: true }).waitFor();
   await page.waitForTimeout(SETTLE_MS);

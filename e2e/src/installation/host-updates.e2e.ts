@@ -88,7 +88,7 @@ const createVm = async (host: SystemdHost): Promise<string> => {
 const updateInDashboard = async (outside: SystemdHost): Promise<string> => {
   const page = await openDashboard(outside, 'https://10.0.0.10:8080/hosts');
   const slowly = { timeout: 120_000 };
-  const updates = page.getByRole('table', { name: 'Updates' });
+  const updates = page.getByRole('table', { name: 'Hosts', exact: true });
   await page.getByRole('button', { name: 'Check for updates' }).click();
   await expectInPage(updates.getByText('1 pending')).toHaveCount(3, slowly);
   await page.getByRole('button', { name: 'Update all hosts…' }).click();

@@ -19,11 +19,11 @@ export type DashboardPage = {
   readonly streamStatus: Locator;
   readonly dialog: Locator;
   /**
-   * Waits until the code of the dialogs is loaded, by opening and closing a dialog. The dashboard fetches that code
+   * Waits until the code of the Add host page is loaded, by opening and leaving it. The dashboard fetches that code
    * from its origin replica shortly after the page loads, so tests call this before they disconnect that replica.
    */
   readonly waitForDialogCode: () => Promise<void>;
-  /** Creates a join token, and returns the values that the dialog shows only once. The dialog stays open. */
+  /** Creates a join token, and returns the values that are shown only once. Returns to the current page. */
   readonly createToken: (options: {
     readonly note: string;
     readonly uses: number;
@@ -33,7 +33,11 @@ export type DashboardPage = {
 export const createDashboardPage = (page: Page): DashboardPage => {
   const dialog = page.getByRole('dialog').or(page.getByRole('alertdialog'));
   const readCodeBlock = async (label: string) =>
-    (await dialog.getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
+    (await page.getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
+  const openAddHost = async () => {
+    await page.evaluate(() => history.pushState(null, '', '/add-host'));
+    await page.getByLabel('Number of hosts').waitFor();
+  };
   return {
     open: async (publicUrl, adminToken) => {
       await page.goto(`${publicUrl}/#token=${adminToken}`);
@@ -49,18 +53,18 @@ export const createDashboardPage = (page: Page): DashboardPage => {
     streamStatus: page.getByRole('status', { name: 'Live updates' }),
     dialog,
     waitForDialogCode: async () => {
-      await page.getByRole('button', { name: 'Add replica' }).first().click();
-      await dialog.getByLabel('Description').waitFor();
-      await page.keyboard.press('Escape');
-      await dialog.waitFor({ state: 'hidden' });
+      await openAddHost();
+      await page.goBack();
     },
     createToken: async ({ note, uses }) => {
-      await page.getByRole('button', { name: 'Add replica' }).first().click();
-      await dialog.getByLabel('Description').fill(note);
-      await dialog.getByLabel('Maximum uses').fill(String(uses));
-      await dialog.getByRole('button', { name: 'Create token' }).click();
-      await dialog.getByRole('group', { name: 'Invitation' }).waitFor();
-      return { invitation: await readCodeBlock('Invitation'), command: await readCodeBlock('Join command') };
+      await openAddHost();
+      await page.getByLabel('Role').selectOption('Control plane and VMs');
+      await page.getByLabel('Description').fill(note);
+      await page.getByLabel('Number of hosts').fill(String(uses));
+      await page.getByRole('button', { name: 'Create invitation' }).click();
+      const issued = { invitation: await readCodeBlock('Invitation'), command: await readCodeBlock('Join command') };
+      await page.goBack();
+      return issued;
     },
   };
 };

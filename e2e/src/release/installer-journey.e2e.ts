@@ -122,7 +122,7 @@ describe('servers that were installed from the image', { timeout: 3 * TIMEOUT_MS
     await press('Create administrator');
     await page.getByRole('button', { name: 'Account:' }).waitFor();
     for (const host of [getHost(1), getHost(2)]) {
-      await open('/join');
+      await open('/add-host');
       await press('Create invitation');
       await join(host);
       await waitForConsole(host, /\(voter and node\)/);
@@ -171,7 +171,7 @@ describe('servers that were installed from the image', { timeout: 3 * TIMEOUT_MS
     const vmUrl = page.url();
     const blank = getHost(3);
     await open('/hosts');
-    await selectAction(page, 'host-2', 'Replace host…');
+    await selectAction(page, 'host-2', 'Replace…');
     await page.getByRole('alertdialog').getByRole('textbox').fill('host-2');
     await saveScreenshot(page, 'journey-replace');
     await press('Remove old host');
@@ -207,8 +207,8 @@ describe('servers that were installed from the image', { timeout: 3 * TIMEOUT_MS
   it('add a host as a node, which returns after a power cut', async () => {
     const host = getHost(4);
     await open('/hosts');
-    await press('Add node');
-    await press('Create join command');
+    await press('Add host');
+    await press('Create invitation');
     await join(host);
     await waitForConsole(host, /This host: host-4 \(node\)/);
     await waitForNodes(4);

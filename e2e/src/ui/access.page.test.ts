@@ -194,7 +194,7 @@ test.describe('the Access control page', { tag: '@extended' }, () => {
     await expect(viewerSession.page.getByRole('dialog').getByRole('radio', { name: 'Viewer' })).toBeChecked();
     await expect(viewerSession.page.getByRole('dialog').getByRole('radio', { name: 'Operator' })).toHaveCount(0);
     await viewerSession.page.keyboard.press('Escape');
-    await viewerSession.page.goto(`${replica.url}/join`);
+    await viewerSession.page.goto(`${replica.url}/add-host`);
     await expect(viewerSession.page.getByRole('button', { name: 'Create invitation' })).toHaveAccessibleDescription(
       /Your role is viewer/,
     );

@@ -164,7 +164,7 @@ test.describe('malicious input', () => {
     await post('/v1/api-tokens', { name: MARKUP, role: 'viewer' });
     await createSignInPage(page).signIn(replica.url, replica.administrator);
     await expect(createDashboardPage(page).tolerance).toBeVisible();
-    for (const path of ['/?show=tokens', '/join', '/access', '/access?tab=tokens', '/events?tab=audit']) {
+    for (const path of ['/?show=tokens', '/add-host', '/access', '/access?tab=tokens', '/events?tab=audit']) {
       await page.goto(`${replica.url}${path}`);
       await expect(page.getByRole('heading', { level: 1 })).toBeVisible();
       if (!path.startsWith('/events')) await expect(page.getByText(MARKUP).first()).toBeVisible();

@@ -62,15 +62,9 @@ test.describe('the dashboard', () => {
     for (const joiner of [cluster.replica(1), cluster.replica(2)]) {
       expectSuccess('quorated join --invite', await cluster.join(joiner, { invitation }));
       joiner.start();
-      await expect(dashboard.dialog.getByRole('region', { name: 'Replicas that used this token' })).toContainText(
-        joiner.name,
-        {
-          timeout: JOIN_TIMEOUT_MS,
-        },
-      );
+      await expect(dashboard.replicaRow(joiner.name)).toBeVisible({ timeout: JOIN_TIMEOUT_MS });
       await joiner.waitReady();
     }
-    await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
     for (const name of ['quorate-0', 'quorate-1', 'quorate-2'])
       await expect(dashboard.replicaRow(name)).toContainText('Voter', { timeout: UPDATE_TIMEOUT_MS });
     await expect(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: UPDATE_TIMEOUT_MS });

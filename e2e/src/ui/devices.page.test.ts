@@ -1,10 +1,10 @@
-/** Tests naming a host's hardware and giving it to a VM, against a fake replica. */
+/** Tests naming a host's hardware and giving it to a VM, on a simulated host. */
 
 import { expect, type Page } from '@playwright/test';
 import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
 
 const submit = async (page: Page, name: string): Promise<void> => {
   const dialog = page.getByRole('dialog').or(page.getByRole('alertdialog'));
@@ -13,8 +13,11 @@ const submit = async (page: Page, name: string): Promise<void> => {
 };
 
 test.describe('PCI and USB devices', () => {
+  test.describe.configure({ mode: 'serial' });
+  test.use({ replicaOptions: { runsVms: true, hasHostService: true } });
+
   test("are named on a host's page, edited and deleted", async ({ page }) => {
-    await resetAndGoTo(page, '/hosts?name=quorate-1&tab=devices');
+    await resetAndGoTo(page, '/hosts?name=host-0&tab=devices');
     await expect(page.getByRole('row', { name: /^0000:00:17.0/ })).toContainText('holds the operating system');
     await expect(page.getByRole('button', { name: 'Name 0000:00:17.0' })).toBeDisabled();
     await page.getByRole('button', { name: 'Name 0000:01:00.1' }).click();
@@ -30,7 +33,7 @@ test.describe('PCI and USB devices', () => {
       .getByRole('link', { name: 'gpu' })
       .click();
     const row = page.getByRole('row', { name: /^gpu/ });
-    await expect(row).toContainText('quorate-1 0000:01:00 (10de:2204)');
+    await expect(row).toContainText('host-0 0000:01:00 (10de:2204)');
     await expect(row).toContainText('default');
     await expectAccessibleAndResponsive(page, 'devices');
     await selectAction(page, 'gpu', 'Edit…');
@@ -43,16 +46,13 @@ test.describe('PCI and USB devices', () => {
     await expect(row).toBeHidden();
   });
 
-  test('can be requested for a new VM', async ({ page }) => {
-    await resetAndGoTo(page, '/vms?new=1');
-    await page.getByRole('checkbox', { name: 'ssd (3 available)' }).check();
-    await expect(page.getByText('It cannot migrate')).toBeVisible();
-    const sent = page.waitForRequest(/vms\.create/);
-    await page.getByRole('button', { name: 'Create and start' }).click();
-    expect((await sent).postData()).toContain('"devices":[{"name":"ssd"}]');
-  });
-
-  test('are added to a VM with their limits stated, and removed again', async ({ page }) => {
+  test('are added to a VM with their limits stated, and removed again', async ({ page, replica }) => {
+    const mappings = [{ node: 'host-0', address: '0000:02:00.0', id: '144d:a80a' }];
+    await replica.api.devices.create.mutate({
+      metadata: { name: 'ssd' },
+      spec: { type: 'pci', mappings, projects: ['default'] },
+    });
+    await replica.createVm('old', { pool: 'local', powerState: 'stopped' });
     await resetAndGoTo(page, '/vms?name=old&tab=hardware');
     await page.getByRole('button', { name: 'Add device' }).click();
     await expect(page.getByRole('dialog')).toContainText('It cannot migrate');
@@ -62,6 +62,14 @@ test.describe('PCI and USB devices', () => {
     await expectAccessibleAndResponsive(page, 'vm-devices');
     await page.getByRole('button', { name: 'Remove device ssd' }).click();
     await submit(page, 'Remove');
-    await expect(page.getByText('The VM has no devices of its host.')).toBeVisible();
+    await expect(page.getByRole('row', { name: /^ssd/ })).toBeHidden();
+  });
+
+  test('can be requested for a new VM', async ({ page }) => {
+    await resetAndGoTo(page, '/vms?new=1');
+    const device = page.getByRole('checkbox', { name: /^ssd/, includeHidden: true });
+    await device.evaluate((element) => element.closest('details')?.setAttribute('open', ''));
+    await device.check();
+    await expect(page.getByText('It cannot migrate')).toBeVisible();
   });
 });

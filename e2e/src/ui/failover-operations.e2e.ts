@@ -28,8 +28,7 @@ const WRITE_BUTTON_LABEL =
 const PAGES: readonly (readonly [entry: string, tab?: string])[] = [
   ['Overview'],
   ['Hosts'],
-  ['Hosts', 'Replicas'],
-  ['Hosts', 'Add replica'],
+  ['Hosts', 'Control plane'],
   ['Access', 'Users'],
   ['Settings', 'Certificates'],
   ['Settings', 'General'],
@@ -76,10 +75,9 @@ test.describe('dashboard operations during replica failures', () => {
     const { page, dashboard, failover } = await openDashboard(
       openPage,
       cluster,
-      `${failingReplica.publicUrl}/replicas${adminTokenFragment(cluster)}`,
+      `${failingReplica.publicUrl}/control-plane${adminTokenFragment(cluster)}`,
     );
     await page.getByRole('button', { name: 'Evict quorate-3…' }).click({ timeout: UPDATE_TIMEOUT_MS });
-    await dashboard.dialog.getByRole('textbox').fill('quorate-3');
     await dashboard.dialog.getByRole('button', { name: 'Evict quorate-3' }).click();
     await expect(page.getByRole('status').filter({ hasText: 'quorate-3 was evicted.' })).toBeVisible({
       timeout: UPDATE_TIMEOUT_MS,
@@ -108,11 +106,11 @@ test.describe('dashboard operations during replica failures', () => {
     await createSignInPage(page).signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
     await expect(dashboard.tolerance).toContainText('Survives 1 more failure');
     await page.evaluate(() => Object.assign(window, { notReloaded: true }));
-    await page.getByRole('button', { name: 'Add replica' }).first().click();
-    await dashboard.dialog.getByLabel('Description').fill('in flight');
-    const create = dashboard.dialog.getByRole('button', { name: 'Create token' });
+    await goTo(page, 'Hosts');
+    await page.getByRole('button', { name: 'Add host' }).click();
+    await page.getByLabel('Description').fill('in flight');
+    const create = page.getByRole('button', { name: 'Create invitation' });
     const killed = Promise.all(lostReplicas.map((replica) => replica.killAll()));
-    // Match by text, because the open dialog hides the banner from the accessibility tree.
     // biome-ignore lint/correctness/noPlaywrightMissingAwait: the assertion runs during the click and is awaited below
     const bannerVisible = expect(
       page.getByText('No quorum: this host cannot reach the other hosts', { exact: true }),
@@ -120,19 +118,18 @@ test.describe('dashboard operations during replica failures', () => {
       timeout: UPDATE_TIMEOUT_MS,
     });
     await create.click();
-    await expect(dashboard.dialog.getByRole('alert')).toContainText('NO_QUORUM', { timeout: UPDATE_TIMEOUT_MS });
+    await expect(page.getByRole('alert').filter({ hasText: 'NO_QUORUM' })).toBeVisible({ timeout: UPDATE_TIMEOUT_MS });
     await saveScreenshot(page, 'click-without-quorum-light');
     await Promise.all([killed, bannerVisible]);
     await expect(create).toBeDisabled();
     await expect(create).toHaveAccessibleDescription(/has no quorum/);
-    await dashboard.dialog.getByRole('button', { name: 'Cancel' }).click();
     for (const [entry, tab] of PAGES) {
       await goTo(page, entry, tab);
       await expect(failover.noQuorum).toBeVisible();
       expect(await listEnabledWriteButtons(page), `enabled on ${tab ?? entry}`).toEqual([]);
     }
     await saveScreenshot(page, 'read-only-light');
-    await goTo(page, 'Hosts', 'Replicas');
+    await goTo(page, 'Hosts', 'Control plane');
     await expect(await openAction(page, 'quorate-1', 'Drain…')).toBeDisabled();
     await expect(page.getByRole('menuitem', { disabled: false })).toHaveCount(0);
     await page.keyboard.press('Escape');
@@ -143,7 +140,6 @@ test.describe('dashboard operations during replica failures', () => {
     await expect(failover.noQuorum).toHaveCount(0, { timeout: UPDATE_TIMEOUT_MS });
     await expect(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: UPDATE_TIMEOUT_MS });
     await dashboard.createToken({ note: 'afterwards', uses: 1 });
-    await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
     expect(await page.evaluate(() => 'notReloaded' in window)).toBe(true);
   });
 
@@ -154,8 +150,9 @@ test.describe('dashboard operations during replica failures', () => {
     const { page, failover } = await openDashboard(
       openPage,
       cluster,
-      `${failingReplica.publicUrl}/join${adminTokenFragment(cluster)}`,
+      `${failingReplica.publicUrl}/add-host${adminTokenFragment(cluster)}`,
     );
+    await page.getByLabel('Role').selectOption('Control plane and VMs');
     await page.getByLabel('Description').fill('watched');
     await page.getByRole('button', { name: 'Create invitation' }).click();
     const command = page.getByRole('group', { name: 'Join command', exact: true }).locator('code');

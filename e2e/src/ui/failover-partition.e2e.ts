@@ -57,7 +57,6 @@ test.describe(`dashboard failover when the replica is partitioned (${partitionMe
     });
     await saveScreenshot(page, 'partition-light');
     await dashboard.createToken({ note: 'during the partition', uses: 1 });
-    await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
     await expect(switchBackButton(page, first.name)).toHaveCount(0);
   });
 
@@ -102,7 +101,6 @@ test.describe(`dashboard failover when the replica is partitioned (${partitionMe
     });
     await expect(switchBackButton(page, first.name)).toHaveCount(0);
     await dashboard.createToken({ note: 'by the majority', uses: 1 });
-    await dashboard.dialog.getByRole('button', { name: 'Done' }).click();
     expect((await cluster.tokens(second)).map((token) => token.name)).toContain('by the majority');
     await cluster.namespaces?.healPeerPartition(0);
     await waitFor(async () => (await first.call({ path: '/readyz' })).status === 200, {

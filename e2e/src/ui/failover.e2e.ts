@@ -99,7 +99,6 @@ test.describe('dashboard failover', () => {
     expect(failingReplica.isRunning()).toBe(false);
     const createdTokens = (await cluster.tokens(cluster.replica(0))).filter((token) => token.name === 'only one');
     expect(createdTokens).toHaveLength(1);
-    await secondDashboard.dialog.getByRole('button', { name: 'Done' }).click();
     await createFailoverPage(session.page, cluster).expectFailoverFrom(failingReplica);
     failingReplica.start();
     await failingReplica.waitReady();

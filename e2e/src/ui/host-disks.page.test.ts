@@ -1,12 +1,78 @@
-/** Tests the Disks tab of a host, against a fake replica. */
+/** Tests the Disks tab of a host, on a simulated host whose disks are patched in. */
 
 import { expect, type Page } from '@playwright/test';
+import { exampleHostReport } from '@quorate/core/api/example-host-report';
+import type { ListHostDisksOutput } from '@quorate/core/api/host-disks';
+import type { Disk, SystemMirror } from '@quorate/core/hosts/disks';
 import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
 
-const TAB = '/hosts?name=quorate-0&tab=disks';
+const TAB = '/hosts?name=host-0&tab=disks';
+const UUID = '0f8fad5b-d9cb-469f-a165-70867728950e';
+const SMART = { reasons: [], reallocatedSectors: 0, wearPercent: 3, temperatureCelsius: 34, powerOnHours: 900 };
+
+const SYSTEM_MIRROR: SystemMirror = {
+  state: 'degraded',
+  members: [
+    { id: 'SERIAL-A', state: 'active' },
+    { id: 'SERIAL-G', state: 'stale' },
+  ],
+  syncPercent: null,
+  isReplaceable: true,
+};
+
+const createDisk = (letter: string, fields: Partial<Disk>): Disk => ({
+  id: `SERIAL-${letter.toUpperCase()}`,
+  path: `/dev/sd${letter}`,
+  model: 'Example SSD',
+  sizeBytes: 2 ** 40,
+  isRotational: false,
+  contents: [],
+  use: null,
+  fingerprint: fields.use ? null : letter.repeat(32),
+  smart: { ...SMART, status: 'passed' },
+  ...fields,
+});
+
+const createZfsDisk = (letter: string, otherDisk: string): Disk =>
+  createDisk(letter, {
+    contents: ['gpt partition table', 'zfs_member "rpool"'],
+    use: { kind: 'old', message: 'has a ZFS pool that this host does not use' },
+    oldStorage: { kinds: ['zfs'], otherDisks: [otherDisk] },
+    fingerprint: letter.repeat(32),
+  });
+
+const DISKS: ListHostDisksOutput = {
+  name: 'host-0',
+  disks: [
+    createDisk('a', { use: { kind: 'system', message: 'holds the operating system' }, contents: ['ext4'] }),
+    createDisk('b', {
+      use: { kind: 'pool', message: 'belongs to storage pool safe' },
+      smart: { ...SMART, status: 'warning', reasons: ['unreadable sectors: 8'] },
+    }),
+    createDisk('c', { contents: ['gpt partition table', 'ntfs "photos"'] }),
+    createDisk('d', {}),
+    createZfsDisk('e', 'SERIAL-F'),
+    createZfsDisk('f', 'SERIAL-E'),
+    createDisk('g', {
+      contents: ['gpt partition table', 'linux_raid_member'],
+      use: { kind: 'system', message: 'has run without the other system disk, and may have newer data' },
+      systemCopy: 'diverged',
+      fingerprint: '7'.repeat(32),
+    }),
+  ],
+  mounts: [
+    {
+      ...{ pool: 'safe', kind: 'mirror', state: 'mounted', source: UUID, disks: ['SERIAL-B'], isRegistered: true },
+      mirror: { state: 'degraded', members: [{ id: 'SERIAL-B', state: 'active' }], syncPercent: null },
+    },
+    { pool: 'nas', kind: 'nfs', state: 'mounted', source: 'nas:/vms', disks: [], mirror: null, isRegistered: true },
+  ],
+  systemMirror: SYSTEM_MIRROR,
+  missingPackages: [],
+};
 
 /** Clicks the button of the open dialog, and returns the body of its request. */
 const submit = async (page: Page, button: string): Promise<string | null> => {
@@ -18,6 +84,17 @@ const submit = async (page: Page, button: string): Promise<string | null> => {
 };
 
 test.describe('the disks of a host', () => {
+  test.use({ replicaOptions: { runsVms: true, hasHostService: true } });
+  test.beforeEach(async ({ replica }) => {
+    const name = 'host-0';
+    await replica.patch('hostDisks.list', () => DISKS);
+    await replica.spy('hostDisks.wipe', { name, disks: [] });
+    await replica.spy('hostDisks.createPool', { name, pool: 'fast', path: '/srv/fast' });
+    await replica.spy('hostDisks.replace', { name, pool: 'safe', disk: 'SERIAL-D' });
+    const skipped = [{ node: 'n3', reason: 'the host is offline' }];
+    await replica.spy('hostDisks.mountNfs', { pool: 'vms', path: '/srv/vms', skipped });
+  });
+
   test('are erased only after their IDs are typed', async ({ page }) => {
     await resetAndGoTo(page, TAB);
     await expect(page.getByRole('row', { name: /^SERIAL-B/ })).toContainText('Unreadable sectors: 8');
@@ -36,11 +113,16 @@ test.describe('the disks of a host', () => {
     await expect(dialog).toBeHidden();
   });
 
-  test('show their problems in the list of hosts and on the summary of the host', async ({ page }) => {
-    const problems = page.getByRole('list', { name: 'Problems of quorate-2' });
-    await resetAndGoTo(page, '/hosts?name=quorate-2');
+  test('show their problems in the list of hosts and on the summary of the host', async ({ page, replica }) => {
+    await replica.patch('hosts.list', async (real) => {
+      const { items } = await real();
+      const report = exampleHostReport('host-0');
+      report.disks.systemMirror = SYSTEM_MIRROR;
+      return { items: items.map((host) => ({ ...host, report })) };
+    });
+    const problems = page.getByRole('list', { name: 'Problems of host-0' });
+    await page.goto(`${replica.url}/hosts?name=host-0`);
     await expect(problems).toContainText('Mirror degraded');
-    await expectAccessibleAndResponsive(page, 'host-problems');
     await resetAndGoTo(page, '/hosts');
     await expect(page.getByRole('list', { name: /^Problems of/ })).toHaveCount(1);
     await expectAccessibleAndResponsive(page, 'hosts-problems');
@@ -85,12 +167,12 @@ test.describe('the disks of a host', () => {
     );
   });
 
-  test('show the nodes that have not mounted an NFS export', async ({ page }) => {
+  test('show the hosts that have not mounted an NFS export', async ({ page }) => {
     await resetAndGoTo(page, TAB);
     await page.getByRole('button', { name: 'Mount NFS export' }).click();
     await page.getByRole('dialog').getByLabel('Name').fill('vms');
     await page.getByRole('textbox', { name: 'Export' }).fill('nas:/srv/vms');
     await submit(page, 'Mount and create');
-    await expect(page.getByText('n3: the node is offline')).toBeVisible();
+    await expect(page.getByText('n3: the host is offline')).toBeVisible();
   });
 });

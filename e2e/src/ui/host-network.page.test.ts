@@ -1,44 +1,44 @@
-/** Tests a host's Network tab and "Connect VMs to the LAN" in Chromium against a fake replica. */
+/** Tests a host's Network tab and "Connect VMs to the LAN" on a simulated host. The plans are real, and nothing is applied. */
 import { expect, type Page } from '@playwright/test';
+import { exampleHostReport } from '@quorate/core/api/example-host-report';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { HostNetworkConfig } from '@quorate/core/hosts/network/config';
+import { planLanBridge } from '@quorate/core/hosts/network/edit';
+import { planNetworkChange } from '@quorate/core/hosts/network/plan';
 import type { HostNetworkReport } from '@quorate/core/hosts/network/report';
 import { selectAction } from '../pages/action-menu';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
+
+const toPeer = (name: string) => {
+  const { links } = exampleHostReport(name).network;
+  return { name, links, address: links[0]?.addresses[0]?.split('/')[0] ?? null, replicaPort: 8443 };
+};
+const REPORT = exampleHostReport('host-1').network;
+const plan = (config: HostNetworkConfig) =>
+  planNetworkChange(config, { self: toPeer('host-1'), report: REPORT, peers: [toPeer('host-2')], virtualIps: [] });
 
 test.describe('host networking in the dashboard', () => {
   const requests: object[] = [];
   let overrides: Partial<HostNetworkReport> = {};
-  test.use({
-    replicaOptions: {
-      services: ({ hosts, hostNetworks }) => ({
-        hosts: {
-          ...hosts,
-          get: async (_, signal) => {
-            const { report, ...host } = await hosts.get('quorate-1', signal);
-            return { ...host, report: report && { ...report, network: { ...report.network, ...overrides } } };
-          },
-        },
-        hostNetworks: {
-          ...hostNetworks,
-          change: (input, mutation) => {
-            requests.push(input);
-            return hostNetworks.change(input, mutation);
-          },
-          confirm: (input, signal) => {
-            requests.push(input);
-            return hostNetworks.confirm(input, signal);
-          },
-          connectLan: (input, mutation) => {
-            requests.push(input);
-            return hostNetworks.connectLan(input, mutation);
-          },
-        },
-      }),
-    },
+  test.use({ replicaOptions: { runsVms: true, hasHostService: true } });
+  test.beforeEach(async ({ replica }) => {
+    await replica.patch('hosts.get', async (real) => {
+      const { report, ...host } = await real();
+      return { ...host, report: report && { ...report, network: { ...REPORT, ...overrides } } };
+    });
+    await replica.patch('hostNetworks.plan', (_, { config }) => plan(config as HostNetworkConfig));
+    const plans = [plan(planLanBridge(REPORT, 'br0', 'eno1') ?? { interfaces: [] })];
+    await replica.patch('hostNetworks.planLan', () => ({ plans, connected: [], blocked: [], createsNetwork: true }));
+    for (const path of ['hostNetworks.change', 'hostNetworks.confirm', 'hostNetworks.connectLan'] as const)
+      await replica.patch(path, (_, input) => {
+        requests.push(input);
+        throw new AppError('HOST_NOT_MANAGED', { message: 'the simulator has no model of network changes' });
+      });
   });
   const openTab = async (page: Page, network: Partial<HostNetworkReport> = {}) => {
     overrides = network;
-    await page.goto(new URL('/hosts?name=quorate-1&tab=network', page.url()).href);
+    await page.goto(new URL('/hosts?name=host-0&tab=network', page.url()).href);
   };
   const press = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
 
@@ -57,7 +57,7 @@ test.describe('host networking in the dashboard', () => {
     await expect(page.getByRole('alertdialog')).toContainText('HA is suspended');
     await expectAccessibleAndResponsive(page, 'host-network-preview');
     await press(page, 'Apply');
-    await expect(page.getByRole('region', { name: /^Network change of/ })).toBeVisible();
+    await expect(page.getByRole('alertdialog')).toContainText('no model');
     const bond = expect.objectContaining({ name: 'bond0', ports: ['eno1', 'eno2'], addresses: ['10.0.0.11/24'] });
     expect(requests.at(-1)).toMatchObject({
       baseRevision: 'empty',
@@ -73,7 +73,7 @@ test.describe('host networking in the dashboard', () => {
     await expect(page.getByRole('dialog')).toContainText('with a prefix length');
     await page.getByLabel('Addresses', { exact: true }).fill('10.0.0.12/24');
     await press(page, 'Preview');
-    await expect(page.getByRole('dialog')).toContainText('10.0.0.12 is an address of quorate-2');
+    await expect(page.getByRole('dialog')).toContainText('10.0.0.12 is an address of host-2');
   });
 
   test('asks for the confirmation of a single host', async ({ page }) => {
@@ -85,7 +85,7 @@ test.describe('host networking in the dashboard', () => {
     } as const;
     await openTab(page, { trial });
     await press(page, 'Keep the change');
-    await expect.poll(() => requests.at(-1)).toEqual({ name: 'quorate-1', id: trial.id });
+    await expect.poll(() => requests.at(-1)).toEqual({ name: 'host-0', id: trial.id });
   });
 
   test('says why the network is read-only', async ({ page }) => {
@@ -97,11 +97,11 @@ test.describe('host networking in the dashboard', () => {
   test('connects VMs to the LAN with one confirmation', async ({ page }) => {
     await page.goto(new URL('/networks', page.url()).href);
     await press(page, 'Connect VMs to the LAN');
-    await page.getByText('Changes on quorate-2').click();
-    await expect(page.getByRole('list', { name: 'Changes on quorate-2' })).toContainText('Create br0');
+    await page.getByText('Changes on host-1').click();
+    await expect(page.getByRole('list', { name: 'Changes on host-1' })).toContainText('Create br0');
     await expectAccessibleAndResponsive(page, 'connect-lan');
     await press(page, 'Connect');
-    await expect(page.getByRole('region', { name: 'Connection of VMs to the LAN' })).toBeVisible();
+    await expect(page.getByText('no model')).toBeVisible();
     expect(requests.at(-1)).toMatchObject({ bridge: 'br0', network: 'lan' });
   });
 });

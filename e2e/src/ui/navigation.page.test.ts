@@ -61,7 +61,7 @@ test.describe('the structure of the dashboard', { tag: '@extended' }, () => {
   }
 
   test('operates a row menu by keyboard, and returns the focus to the menu button', async ({ page, problems }) => {
-    await resetAndGoTo(page, '/replicas');
+    await resetAndGoTo(page, '/control-plane');
     await button(page, 'Actions for quorate-1').focus();
     await page.keyboard.press('Enter');
     await expect(page.getByRole('menuitem', { name: 'Make leader…' })).toBeFocused();
@@ -78,7 +78,7 @@ test.describe('the structure of the dashboard', { tag: '@extended' }, () => {
     { name: 'overview', path: '/', text: 'Browse latest' },
     { name: 'vms', path: '/vms', text: 'web1' },
     { name: 'vm-summary', path: '/vms?name=web1', text: 'Last backup' },
-    { name: 'replicas', path: '/replicas', text: 'Evict…' },
+    { name: 'replicas', path: '/control-plane', text: 'Evict…' },
     { name: 'hosts', path: '/hosts', text: 'KVM' },
     { name: 'storage', path: '/storage', text: 'Yes, but locking does not work' },
     { name: 'vm-backups', path: '/backups', text: 'Restore…' },

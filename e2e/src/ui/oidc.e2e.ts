@@ -58,7 +58,7 @@ test.describe('single sign-on with OIDC', () => {
     for (const replica of cluster.replicas) provider.configure(replica);
     const first = await cluster.bootstrap();
     const page = await openRecordedPage(openPage);
-    await page.goto(`${first.publicUrl}/replicas`);
+    await page.goto(`${first.publicUrl}/control-plane`);
     await expect(ssoButton(page)).toBeVisible({ timeout: UI_TIMEOUT_MS });
     await saveScreenshot(page, 'oidc-card-light');
     await ssoButton(page).click();

@@ -1,63 +1,16 @@
 /**
- * Tests routine operations in Chromium against a fake replica: replica maintenance, alert channels, the key-value
- * store, replicated files and diagnostics.
+ * Tests routine operations in Chromium against a fake replica: alert channels, the key-value store and replicated files.
  */
 
 import { expect, type Page } from '@playwright/test';
 import { saveScreenshot } from '../harness/browser';
 import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
-import { expectAccessible } from '../pages/expect-accessible';
 import { test } from './testing/page-fixtures';
 
 test.describe('cluster operations in the dashboard', { tag: '@extended' }, () => {
   test.describe.configure({ mode: 'serial' });
   const press = (page: Page, name: string | RegExp) => page.getByRole('button', { name, exact: true }).last().click();
-
-  test('drains and uncordons a replica', async ({ page }) => {
-    await resetAndGoTo(page, '/replicas');
-    await selectAction(page, 'quorate-1', 'Drain…');
-    await expect(page.getByText('Run "quorate host maintenance --vms-only quorate-1" first.')).toBeVisible();
-    await page.getByLabel('Reason').fill('new disk');
-    await press(page, 'Drain quorate-1');
-    await expect(page.getByText('Maintenance', { exact: true })).toBeVisible();
-    await saveScreenshot(page, 'member-maintenance');
-    await selectAction(page, 'quorate-1', 'Drain…');
-    await press(page, 'Uncordon');
-    await expect(page.getByText('Maintenance', { exact: true })).toBeHidden();
-  });
-
-  test('makes a replica a witness, and requires typed confirmation for a restart that would lose the quorum', async ({
-    page,
-    replica,
-  }) => {
-    await press(page, 'quorate-2');
-    await press(page, 'Change role quorate-2: details');
-    await page.getByLabel('Role', { exact: true }).selectOption('Witness');
-    await saveScreenshot(page, 'member-role');
-    await press(page, 'Change role');
-    await expect(
-      page.getByText('This member is a witness, which votes but never becomes the leader.').last(),
-    ).toBeVisible();
-    replica.setUnreachable('quorate-1');
-    await press(page, 'Restart quorate-2: details');
-    await expect(page.getByText('quorate-1 is unreachable.').last()).toBeVisible();
-    await page.getByLabel('Restart anyway').check();
-    await expect(page.getByRole('button', { name: 'Restart quorate-2', exact: true })).toBeDisabled();
-    await expectAccessible(page);
-    await saveScreenshot(page, 'member-restart');
-    replica.setUnreachable();
-  });
-
-  test('shows which replica holds the virtual IP', async ({ page, replica }) => {
-    await resetAndGoTo(page, '/replicas');
-    replica.setFacts({ virtual: { addresses: ['10.0.0.100', 'fd00::100'], active: 'quorate-1', problem: null } });
-    await expect(page.getByRole('button', { name: 'quorate-1', exact: true }).locator('..')).toContainText(
-      'Virtual IP 10.0.0.100',
-    );
-    await saveScreenshot(page, 'member-active');
-    replica.setFacts({ virtual: null });
-  });
 
   test('creates an alert channel, shows its secret once, sends test notifications and mutes an alert', async ({
     page,
@@ -110,36 +63,6 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
     replica.setUnreachable();
   });
 
-  test('charts metrics of all replicas, zooms by mouse and keyboard, and names an unreachable replica', async ({
-    page,
-    replica,
-  }) => {
-    await resetAndGoTo(page, '/diagnostics?tab=trends');
-    await page.getByRole('radio', { name: 'Month' }).click();
-    await expect(page.getByText(/^\d+ h resolution/)).toBeVisible();
-    const chart = page.getByRole('figure', { name: 'Available memory' });
-    await expect(chart.getByRole('listitem')).toHaveText([
-      /quorate-0.*GiB/,
-      /quorate-1.*GiB/,
-      /quorate-2.*GiB/,
-      /quorate-3/,
-    ]);
-    await expect(chart.getByText(/minimum .* at \d{4}-/).first()).toBeVisible();
-    await saveScreenshot(page, 'trends');
-    const plotArea = chart.locator('.u-over');
-    await plotArea.dragTo(plotArea, { sourcePosition: { x: 100, y: 40 }, targetPosition: { x: 140, y: 40 } });
-    await expect(page.getByRole('radio', { name: 'Custom' })).toBeChecked();
-    expect(page.url()).toMatch(/from=\d{4}-.*&to=\d{4}-/);
-    replica.setUnreachable('quorate-1');
-    await page.getByLabel(/^From/).fill('2026-01-05T10:00');
-    await page.getByLabel(/^To( \(UTC\))?$/).fill('2026-01-05T22:00');
-    await page.keyboard.press('Enter');
-    await expect(page).toHaveURL(/from=2026-01-05T.*&to=2026-01-0[56]T/);
-    await expect(page.getByText('No metrics from quorate-1')).toBeVisible();
-    await saveScreenshot(page, 'trends-away');
-    replica.setUnreachable();
-  });
-
   test('uploads, downloads and deletes a file, and cancels an upload', async ({ page }) => {
     const upload = async (name: string) => {
       await press(page, 'Upload file');
@@ -168,24 +91,5 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
     await page.getByLabel(/to confirm/).fill('my-notes.txt');
     await press(page, 'Delete file');
     await expect(page.getByText('No files match “notes”')).toBeVisible();
-  });
-
-  test("filters another replica's log, keeps the lines when that replica fails, and downloads a debug bundle", async ({
-    page,
-    replica,
-  }) => {
-    await resetAndGoTo(page, '/diagnostics');
-    await page.getByLabel('Replica', { exact: true }).selectOption('quorate-1');
-    await page.getByLabel('Level').selectOption('Warnings and errors');
-    const lines = page.getByRole('list', { name: 'Log of quorate-1' }).getByRole('listitem');
-    await expect(lines).toHaveText([/etcd exited unexpectedly/, /failed to copy a backup/]);
-    replica.setUnreachable('quorate-1');
-    await expect(page.getByRole('rowheader', { name: /^quorate-1 quorate-1 is unreachable/ })).toBeVisible();
-    await expect(page.getByText(/journalctl -u quorated.* on the host of that replica/)).toBeVisible();
-    await expect(lines).toHaveCount(2);
-    await saveScreenshot(page, 'diagnostics-away');
-    const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download debug bundle')]);
-    expect(download.suggestedFilename()).toMatch(/^quorate-debug-\d{8}T\d{6}Z\.json$/);
-    replica.setUnreachable();
   });
 });

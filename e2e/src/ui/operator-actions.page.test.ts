@@ -150,7 +150,7 @@ test.describe('an operator', () => {
   });
 
   test('defragments the database', async ({ page }) => {
-    await resetAndGoTo(page, '/diagnostics?tab=database');
+    await resetAndGoTo(page, '/control-plane?show=database');
     await button(page, 'Defragment…').click();
     await button(page, 'Defragment').click();
     await expect(page.getByRole('region', { name: 'Defragmentation of the database' })).toContainText('n1: 1.8 GiB');

@@ -56,7 +56,7 @@ test.describe('behind a reverse proxy with a path prefix', { tag: '@extended' },
     await createDashboardPage(page).tolerance.waitFor();
     await clickThrough(page, 'Hosts', 'Replicas');
     await page.getByRole('heading', { level: 1, name: 'Replicas' }).waitFor();
-    expect(new URL(page.url()).pathname).toBe(`${PATH_PREFIX}/replicas`);
+    expect(new URL(page.url()).pathname).toBe(`${PATH_PREFIX}/control-plane`);
     await page.reload();
     await page.getByRole('heading', { level: 1, name: 'Replicas' }).waitFor();
     expect(urlsOutsidePrefix.filter((url) => url !== '/favicon.ico')).toEqual([]);

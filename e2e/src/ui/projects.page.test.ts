@@ -114,7 +114,7 @@ test.describe('projects', { tag: '@extended' }, () => {
     await expectAccessible(member);
     await saveScreenshot(member, 'projects-member-dark');
     await expect(await openAction(member, 'web1', 'Change size…')).toContainText('developer role in project default');
-    await resetAndGoTo(member, '/replicas');
+    await resetAndGoTo(member, '/control-plane');
     await expect(member.getByRole('heading', { level: 1 })).toHaveText('Page not available');
     expect(problems).toEqual([]);
   });

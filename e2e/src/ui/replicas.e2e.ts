@@ -1,5 +1,5 @@
 /**
- * Tests the Replicas page in Chromium against a real cluster: transferring leadership, evicting a learner and removing
+ * Tests the Control plane page in Chromium against a real cluster: transferring leadership, evicting a learner and removing
  * a voter. Each test builds on the previous one.
  */
 
@@ -18,7 +18,7 @@ const uiWait = { timeout: 20_000 };
 
 test.use({ clusterOptions: { name: 'members', count: 4, founders: 3, block: 35 } });
 
-test.describe('the Replicas page', () => {
+test.describe('the Control plane page', () => {
   test.describe.configure({ mode: 'serial' });
   test.use({ viewport: { width: 1500, height: 900 } });
 
@@ -27,7 +27,7 @@ test.describe('the Replicas page', () => {
     // The replicas start at the same time, so any of them can be the leader.
     const leader = (await cluster.leader(cluster.replicas.slice(0, 3))).name;
     const newLeader = leader === 'quorate-1' ? 'quorate-0' : 'quorate-1';
-    await page.goto(`${first.publicUrl}/replicas#token=${cluster.adminToken()}`);
+    await page.goto(`${first.publicUrl}/control-plane#token=${cluster.adminToken()}`);
     const makeLeaderItem = await openAction(page, leader, 'Make leader…');
     await expect(makeLeaderItem).toBeDisabled();
     await expect(makeLeaderItem).toHaveAccessibleDescription('This member is already the leader.');
@@ -61,7 +61,7 @@ test.describe('the Replicas page', () => {
       'quorate-2 started',
     );
     await page.keyboard.press('Escape');
-    await expect(page).toHaveURL(/\/replicas$/);
+    await expect(page).toHaveURL(/\/control-plane$/);
   });
 
   test('explains why a learner that never started cannot be promoted, and evicts it', async ({
@@ -79,7 +79,6 @@ test.describe('the Replicas page', () => {
     await expect(promote).toHaveAccessibleDescription(/unreachable/);
     await page.keyboard.press('Escape');
     await page.getByRole('button', { name: 'Evict quorate-3…' }).click();
-    await dashboard.dialog.getByRole('textbox').fill('quorate-3');
     await dashboard.dialog.getByRole('button', { name: 'Evict quorate-3' }).click();
     await expect(dashboard.replicaRow('quorate-3')).toHaveCount(0, uiWait);
     await cluster.waitVoters(cluster.replica(0), ['quorate-0', 'quorate-1', 'quorate-2']);

@@ -49,7 +49,7 @@ test.describe('search and overview', { tag: '@extended' }, () => {
     await page.getByRole('button', { name: 'Revoke 2 tokens…' }).click();
     await page.getByRole('button', { name: 'Revoke 2 tokens', exact: true }).click();
     await expect(page.getByRole('alert')).toHaveText('2 of 2 tokens revoked');
-    await resetAndGoTo(page, '/join');
+    await resetAndGoTo(page, '/add-host');
     await page.getByRole('button', { name: 'Show 2 inactive tokens' }).click();
     await expect(page.getByRole('row', { name: 'first rack' })).toContainText('Revoked');
   });

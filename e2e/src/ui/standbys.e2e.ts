@@ -38,7 +38,7 @@ test.describe('a standby', () => {
     await standby.waitReady({ timeoutMs: 60_000 });
 
     const press = (name: string) => page.getByRole('button', { name, exact: true }).last().click();
-    await page.goto(`${standby.publicUrl}/replicas#token=${cluster.adminToken()}`);
+    await page.goto(`${standby.publicUrl}/control-plane#token=${cluster.adminToken()}`);
     await expect(page.getByText('3 voters, 1 standby').first()).toBeVisible({ timeout: 20_000 });
     await saveScreenshot(page, 'standby-members');
     await press(standby.name);
@@ -49,7 +49,7 @@ test.describe('a standby', () => {
     await expect
       .poll(async () => (await cluster.members(standby)).members.at(-1)?.replacesAfterMs, { timeout: 20_000 })
       .toBe(600_000);
-    await page.goto(`${standby.publicUrl}/replicas`);
+    await page.goto(`${standby.publicUrl}/control-plane`);
     await press('quorate-1');
     await press('Demote quorate-1: details');
     await expect(page.getByRole('list', { name: 'Consequences' })).toContainText('would tolerate none afterward');

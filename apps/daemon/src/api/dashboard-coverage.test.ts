@@ -13,11 +13,13 @@ const LABELS_IN_EDIT_DIALOG = 'The Edit dialog has the labels and the descriptio
 const WITHOUT_ACTION: Readonly<Record<string, string>> = {
   'access.init': 'Only on the local admin socket. The setup page creates the first administrator with `session.setup`.',
   'backups.purge': PURGE,
-  'host.join': 'The adopting replica calls this on the new host. The Add replica wizard calls `cluster.addReplica`.',
+  'host.join': 'The adopting replica calls this on the new host. The Add host page calls `cluster.addReplica`.',
   'jobs.enqueueBatch': BULK_ENQUEUE,
   'jobs.enqueueMany': BULK_ENQUEUE,
   'jobs.wait': 'A long poll for programs, which changes nothing. The Jobs page shows the state of each job.',
   'loadBalancers.setMetadata': LABELS_IN_EDIT_DIALOG,
+  'nodes.delete': 'Remove host calls `hosts.remove`, which also removes the replica.',
+  'nodes.uncordon': 'End maintenance calls `hosts.endMaintenance`, which also ends the maintenance of the replica.',
   'securityGroups.setMetadata': LABELS_IN_EDIT_DIALOG,
   'vmBackups.purge': PURGE,
   'vms.checkCloudInit':

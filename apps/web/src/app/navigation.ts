@@ -74,12 +74,8 @@ const GROUPS: readonly (readonly NavEntry[])[] = [
       icon: Server,
       views: [
         { href: '/hosts', label: 'Hosts' },
+        { href: '/control-plane', label: 'Control plane' },
         { href: '/hosts?tab=devices', label: 'Devices' },
-        { href: '/replicas', label: 'Replicas', startsGroup: true },
-        { href: '/join', label: 'Add replica' },
-        { href: '/diagnostics', label: 'Diagnostics', startsGroup: true },
-        { href: '/diagnostics?tab=trends', label: 'Metrics history' },
-        { href: '/diagnostics?tab=database', label: 'Database' },
       ],
     },
   ],
@@ -149,5 +145,6 @@ export const findView = (role: Role, path: string, tab: string | null = null) =>
   const findHref = (href: string) => all.find(({ view }) => view.href === href);
   // The page that applies a manifest has no tab, and belongs to the VMs.
   if (path === '/apply') return findHref('/vms') ?? null;
+  if (path === '/add-host') return findHref('/hosts') ?? null;
   return findHref(`${path}?tab=${tab}`) ?? findHref(path) ?? null;
 };

@@ -7,7 +7,6 @@ import type { Role } from '@quorate/core/access/role';
  * render, so that they stay available if the replica fails.
  */
 import {
-  Activity,
   Archive,
   BadgeCheck,
   Bell,
@@ -103,18 +102,20 @@ export const routes: readonly Route[] = [
     page: createLazyComponent(() => import('./networks/networks-route').then((file) => file.NetworksRoute)),
   },
   {
-    path: '/replicas',
-    label: 'Replicas',
+    path: '/control-plane',
+    label: 'Control plane',
     icon: Boxes,
     help: 'guides/control-plane',
-    page: createLazyComponent(() => import('./replicas/replicas-route').then((file) => file.ReplicasRoute)),
+    page: createLazyComponent(() =>
+      import('./control-plane/control-plane-route').then((file) => file.ControlPlaneRoute),
+    ),
   },
   {
-    path: '/join',
-    label: 'Add replica',
+    path: '/add-host',
+    label: 'Add host',
     icon: PlugZap,
     help: 'guides/add-hosts',
-    page: createLazyComponent(() => import('./join/join-route').then((file) => file.JoinRoute)),
+    page: createLazyComponent(() => import('./add-host/add-host-route').then((file) => file.AddHostRoute)),
   },
   {
     path: '/backups',
@@ -185,13 +186,6 @@ export const routes: readonly Route[] = [
     icon: History,
     help: 'guides/monitoring',
     page: createLazyComponent(() => import('./events/events-route').then((file) => file.EventsRoute)),
-  },
-  {
-    path: '/diagnostics',
-    label: 'Diagnostics',
-    icon: Activity,
-    help: 'guides/monitoring#logs-and-diagnostics',
-    page: createLazyComponent(() => import('./diagnostics/diagnostics-route').then((file) => file.DiagnosticsRoute)),
   },
   {
     path: '/access',

@@ -26,7 +26,7 @@ export const describeJoin = (join: JoinProgress): string => {
   if (hasFailedChecks(join)) return 'Preflight checks failed. The join token was not used.';
   if (join.queuePosition === 1) return 'Waiting: next in the join queue';
   if (join.queuePosition !== null)
-    return `Waiting: ${formatPlural(join.queuePosition - 1, 'replica')} ahead in the join queue`;
+    return `Waiting: ${formatPlural(join.queuePosition - 1, 'host')} ahead in the join queue`;
   const parts: string[] = [PHASE_LABELS[join.phase]];
   if (join.percent !== null) parts.push(`${Math.floor(join.percent)}%`);
   if (join.etaSeconds !== null && join.stallReason === null)

@@ -16,8 +16,6 @@ const BARE_DIALOGS = {
   'features/alerts/alert-dialogs.tsx': 'Shows a secret once.',
   'features/backups/policy-dialog.tsx': 'Shows that the policy is loading or cannot be loaded.',
   'features/hosts/replace-dialog.tsx': 'Shows a secret once.',
-  'features/join-tokens/add-replica-dialog.tsx': 'Shows a secret once.',
-  'features/nodes/node-dialogs.tsx': 'Shows a secret once.',
   'features/projects/members-dialog.tsx': 'A list that stays open for any number of changes.',
   'features/record-restore/restore-records-dialog.tsx': 'A wizard: preview, restore and undo.',
   'features/restore/restore-dialog.tsx': 'A wizard: review the plan, check again and confirm.',

@@ -19,7 +19,7 @@ import { PageLink } from './page-link';
 
 type Fix = { readonly label: string; readonly href: string };
 
-const ADD_REPLICA: Fix = { label: 'Add a replica', href: '/join' };
+const ADD_REPLICA: Fix = { label: 'Add host', href: '/add-host' };
 
 /** Returns the fix for a failure that would lose the quorum: the page of a voter that is down, or a new replica. */
 export const useQuorumFix = (): Fix & { readonly downHost?: string } => {

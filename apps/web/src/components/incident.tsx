@@ -21,7 +21,7 @@ type IncidentProps = { readonly incident: Incident };
 const LINK_CLASSES = 'py-1 text-xs font-medium underline underline-offset-4';
 
 const NEXT_STEP_PATHS = {
-  'replace-host': (host) => `${hostPagePath(host)}&replace=1`,
+  'replace-host': (host) => `${hostPagePath(host)}&action=replace`,
   'show-host': (host) => hostPagePath(host),
   'show-host-network': (host) => hostPagePath(host, 'network'),
   'show-host-disks': (host) => hostPagePath(host, 'disks'),

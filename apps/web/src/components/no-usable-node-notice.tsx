@@ -20,7 +20,7 @@ export const NoUsableNodeNotice = ({ nodes }: { readonly nodes: readonly Node[] 
         />
         <p>
           Alternatively,{' '}
-          <PageLink href="/hosts?new=1" className={LINK_CLASSES}>
+          <PageLink href="/add-host" className={LINK_CLASSES}>
             add another host as a node
           </PageLink>
           .

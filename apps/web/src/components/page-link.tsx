@@ -4,7 +4,7 @@ import type { ComponentProps } from 'react';
 import { navigate, toHref } from '../lib/navigate';
 
 type PageLinkProps = Omit<ComponentProps<'a'>, 'href'> & {
-  /** A dashboard path, such as "/replicas?id=…". */
+  /** A dashboard path, such as "/control-plane?id=…". */
   readonly href: string;
 };
 

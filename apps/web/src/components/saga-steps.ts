@@ -28,7 +28,7 @@ const STEPS = [
   { label: 'Admission', note: 'the join token is redeemed and a learner is added', until: 'learner-added' },
   { label: 'Start', note: 'etcd starts on the host', until: 'started' },
   { label: 'Replication', note: 'the learner receives the cluster data', until: 'promoted' },
-  { label: 'Voter', note: 'the replica counts toward quorum', until: 'promoted' },
+  { label: 'Voter', note: 'the host counts toward quorum', until: 'promoted' },
 ] as const satisfies readonly { readonly label: string; readonly note: string; readonly until: JoinPhase }[];
 
 export type SagaState = Pick<JoinProgress, 'phase' | 'checks' | 'standby'> & {
@@ -44,7 +44,7 @@ export const sagaSteps = ({ phase, checks, standby, isFinished = false }: SagaSt
   return STEPS.map(({ label, note }, index) => {
     const state = getStepState(index, firstUnfinished, hasFailed);
     return standby && label === 'Voter'
-      ? { label: 'Standby', note: 'the replica serves requests but does not vote', state }
+      ? { label: 'Standby', note: 'the host serves requests but does not vote', state }
       : { label, note, state };
   });
 };

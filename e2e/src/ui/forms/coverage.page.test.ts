@@ -13,13 +13,12 @@ const OTHER_DRILLS: Readonly<Record<string, Readonly<Record<string, string>>>> =
   backups: { 'backups/ImportSnapshotDialog': "name: 'Import'", 'backups/PolicyForm': 'save.click(' },
   'certificate-upload': { 'certificates/UploadCertificateDialog': 'Upload certificate' },
   dashboard: {
-    'join-tokens/AddReplicaDialog': 'createToken(',
     'recovery-kit/RecoveryKitDialog': 'Create and download',
   },
   'forms-acme': { 'certificates/AcmeSettingsDialog': 'acme.set' },
   jobs: { 'jobs/LimitsDialog': 'Set limits', 'jobs/NewJobDialog': '.enqueue(' },
   'jobs-admin': { 'schedules/ScheduleDialog': 'Create schedule' },
-  'join-wizard': { 'join-tokens/InviteWizard': 'Create invitation', 'join/AdoptForm': 'Adopt third' },
+  'join-wizard': { 'add-host/InviteWizard': 'Create invitation', 'add-host/AdoptForm': 'Adopt third' },
   oidc: { 'session/IdentityDialog': 'Link…' },
   passkeys: { 'session/NameDialog': 'Add passkey…', 'session/RemoveDialog': 'Delete passkey' },
   projects: {

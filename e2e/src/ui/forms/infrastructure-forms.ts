@@ -42,7 +42,7 @@ const createUnmanagedVm = async (replica: Replica): Promise<undefined> => {
 
 export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
   {
-    form: 'nodes/PoolDialog',
+    form: 'hosts/PoolDialog',
     prepare: async (replica) => ({ Directory: createPoolDirectory(replica, 'fast') }),
     path: '/storage',
     open: byButton('Create pool'),
@@ -51,7 +51,7 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
     procedure: 'pools.create',
   },
   {
-    form: 'nodes/PoolDialog',
+    form: 'hosts/PoolDialog',
     prepare: (replica) => createPool(replica, 'slow'),
     path: '/storage',
     open: byMenu('slow', 'Edit…'),
@@ -157,13 +157,6 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
     procedure: 'projects.update',
   },
   {
-    form: 'nodes/AddNodeDialog',
-    path: '/hosts',
-    open: byButton('Add node'),
-    submit: 'Create join command',
-    procedure: 'joinTokens.create',
-  },
-  {
     form: 'alerts/MuteDialog',
     prepare: createUnmanagedVm,
     path: '/incidents',
@@ -177,7 +170,7 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
   },
   // This entry adopts the VM that caused the incident of the previous entry.
   {
-    form: 'nodes/AdoptDialog',
+    form: 'hosts/AdoptDialog',
     path: '/hosts',
     open: byMenu('stray', 'Adopt…'),
     fields: { 'Target project': 'default', Labels: 'app=web' },
@@ -193,7 +186,7 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
     procedure: 'settings.update',
   },
   {
-    form: 'nodes/SuspendDialog',
+    form: 'hosts/SuspendDialog',
     path: '/hosts',
     open: byButton('Suspend HA…'),
     fields: { Reason: 'New switch' },
@@ -201,8 +194,8 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
     procedure: 'ha.suspend',
   },
   {
-    form: 'replicas/DrainDialog',
-    path: '/replicas',
+    form: 'control-plane/DrainDialog',
+    path: '/control-plane',
     open: byMenu(NODE, 'Drain…'),
     fields: { Reason: 'New disk' },
     submit: `Drain ${NODE}`,

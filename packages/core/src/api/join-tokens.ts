@@ -11,7 +11,7 @@ export const JOIN_TOKEN_TTL_MS = { min: 60_000, default: 3_600_000, max: 86_400_
 /** The maximum number of uses of a join token for replicas. */
 export const JOIN_TOKEN_MAX_USES = 32;
 /** The token's record lists every use, so the number is also limited for nodes. */
-const NODE_TOKEN_MAX_USES = 1_000;
+export const NODE_TOKEN_MAX_USES = 1_000;
 
 export const JoinTokenKindSchema = z.enum(['cluster', 'node']);
 
@@ -41,11 +41,6 @@ const JoinTokenFieldsSchema = z.object({
     ),
   witness: z.boolean().optional().describe('Hosts that use the invitation vote, but never lead and run no VMs.'),
   vms: z.boolean().optional().describe('Set to false if hosts that use the invitation must not run VMs.'),
-});
-
-/** The settings of a join token for replicas. */
-export const ReplicaTokenSettingsSchema = JoinTokenFieldsSchema.omit({ kind: true }).extend({
-  maxUses: z.number().int().min(1).max(JOIN_TOKEN_MAX_USES).optional(),
 });
 
 /** `POST /v1/nodes/join-tokens`: a request to create a join token. */

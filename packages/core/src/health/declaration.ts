@@ -30,7 +30,7 @@ export type PublishedFactsOf<Checks extends Declarations> = {
 };
 
 export const BUTTONS = {
-  replicas: { label: 'View hosts', href: '/replicas' },
+  replicas: { label: 'View control plane', href: '/control-plane' },
   hosts: { label: 'View hosts', href: '/hosts' },
   vms: { label: 'View VMs', href: '/vms' },
   networks: { label: 'View networks', href: '/networks' },

@@ -6,4 +6,4 @@ export const REVOKE_EXPORT_NOTICE =
 
 /** For a host that joins as a node. A pool's record keeps the names of deleted nodes, so that they can rejoin. */
 export const REUSED_NAME_NOTICE =
-  "A node that joins with the name of a deleted node or a removed replica gets that host's storage pools, but is not trusted. Root on the node can delete the VM backups in those pools.";
+  "A host that joins with the name of a removed host gets that host's storage pools. Root on the new host can delete the VM backups in those pools.";

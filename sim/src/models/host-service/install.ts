@@ -1,11 +1,12 @@
 /**
  * The host service on a simulated host. Its socket and its topics for the system, updates and Ceph are the real code.
- * It reports a fixed network and no devices, and the other operations have no model.
+ * It reports a fixed network and fixed devices, and the other operations have no model.
  */
 import { mkdir } from 'node:fs/promises';
 import { exampleHostReport } from '@quorate/core/api/example-host-report';
 import { HOST_CALLS } from '@quorate/core/api/host-service';
 import { HOST_SERVICE_DIRS } from '@quorate/core/config/host-schema';
+import type { HostDevice } from '@quorate/core/hosts/devices';
 import type { CephPlatform } from '@quorate/host/service/ceph/local';
 import { createCeph } from '@quorate/host/service/ceph/service';
 import { serveHostCalls } from '@quorate/host/service/socket';
@@ -24,6 +25,30 @@ import { createCephRuntime, listDisks } from './ceph-runtime';
 import { Systemd } from './systemd';
 
 type OperatingSystem = { readonly apt: Apt; readonly systemd: Systemd };
+
+const FREE = { type: 'pci', problem: null, vm: null } as const;
+const HARDWARE: HostDevice[] = [
+  {
+    ...FREE,
+    ...{ address: '0000:00:17.0', id: '8086:a352', description: 'Intel SATA controller', driver: 'ahci' },
+    ...{ iommuGroup: 4, problem: 'has the disk /dev/sda, which holds the operating system' },
+  },
+  { ...FREE, address: '0000:01:00.0', id: '10de:2204', description: 'NVIDIA GA102', driver: 'nouveau', iommuGroup: 9 },
+  { ...FREE, address: '0000:01:00.1', id: '10de:1aef', description: 'NVIDIA GA102 Audio', driver: null, iommuGroup: 9 },
+  {
+    ...FREE,
+    address: '0000:02:00.0',
+    id: '144d:a80a',
+    description: 'Samsung NVMe SSD',
+    driver: 'nvme',
+    iommuGroup: 10,
+  },
+  {
+    ...FREE,
+    ...{ type: 'usb', address: '1-2', id: '10c4:ea60', serial: '0a41', description: 'Zigbee stick' },
+    ...{ driver: 'cp210x', iommuGroup: 3 },
+  },
+];
 
 const operatingSystems = new WeakMap<Server, OperatingSystem>();
 
@@ -62,6 +87,8 @@ const serve = async (self: Process, runtime: CephPlatform): Promise<void> => {
     ...ceph.handlers,
     ...system.handlers,
     ...updates.handlers,
+    listDevices: async () => ({ pciProblem: null, devices: HARDWARE }),
+    recordDeviceDisks: async () => ({}),
     listDisks: async () => ({ disks: await listDisks(), mounts: [], missingPackages: [] }),
     observe: async () => ({
       ...exampleHostReport(self.host.name),

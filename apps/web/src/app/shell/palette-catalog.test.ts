@@ -33,8 +33,8 @@ describe('the command palette', () => {
     ['vnc', 'guides/vm-access#vnc-and-serial-consoles'],
     ['defrag', 'troubleshooting/full-or-corrupt-database'],
     ['cordon', '/hosts'],
-    ['learner', '/replicas'],
-    ['members', '/replicas'],
+    ['learner', '/control-plane'],
+    ['members', '/control-plane'],
     ['machines', '/vms'],
   ])('resolves the search %j to %s', (term, address) => expect(searchItems(catalog, term)[0]?.address).toBe(address));
 

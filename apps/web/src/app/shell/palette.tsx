@@ -5,8 +5,9 @@ import type { Member } from '@quorate/core/cluster/member';
 import { queryOptions, useQuery } from '@tanstack/react-query';
 import { BookOpen, Clock, Keyboard, LogOut, Moon, Server, Settings, Sun } from 'lucide-react';
 import { useState } from 'react';
+import { hostPagePath } from '../../components/host-link';
 import { memberLabel } from '../../components/member-label';
-import { listMemberActions, MEMBER_ACTION_DISPLAY } from '../../features/replicas/member-action';
+import { listMemberActions, MEMBER_ACTION_DISPLAY } from '../../features/control-plane/member-action';
 import { settingsQuery } from '../../features/settings/settings-query';
 import { useServingUrl, useTRPC } from '../../lib/api-context';
 import { navigate, toHref } from '../../lib/navigate';
@@ -44,11 +45,11 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
     })),
     ...(role === 'member' ? [] : members).map((member) => ({
       id: member.id,
-      group: 'Replicas',
+      group: 'Control plane',
       label: memberLabel(member),
       keywords: `${member.role} ${member.id}`,
       icon: Server,
-      run: () => navigate(`/replicas?id=${member.id}`),
+      run: () => navigate(`/control-plane?id=${member.id}`),
     })),
     { id: 'light', group: 'Actions', label: 'Light theme', icon: Sun, run: () => themePreference.write('light') },
     { id: 'dark', group: 'Actions', label: 'Dark theme', icon: Moon, run: () => themePreference.write('dark') },
@@ -90,7 +91,7 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
       label: key,
       icon: Settings,
       isSearchOnly: true,
-      run: () => navigate(`/settings?search=${key}`),
+      run: () => navigate(`${hostPagePath(settings.data?.replica ?? '', 'configuration')}&search=${key}`),
     })),
   ];
   return (
@@ -110,11 +111,11 @@ const memberActions = (members: readonly Member[]): readonly PaletteCommand[] =>
       .filter(({ disabledReason }) => disabledReason === null)
       .map(({ action }) => ({
         id: `${action} ${member.id}`,
-        group: 'Replicas',
+        group: 'Control plane',
         label: `${MEMBER_ACTION_DISPLAY[action].verb} ${memberLabel(member)}…`,
         icon: MEMBER_ACTION_DISPLAY[action].icon,
         isSearchOnly: true,
-        run: () => navigate(`/replicas?do=${action}&of=${member.id}`),
+        run: () => navigate(`/control-plane?do=${action}&of=${member.id}`),
       })),
   );
 

@@ -70,7 +70,7 @@ const ConnectLanDialog = ({ onClose }: { readonly onClose: () => void }) => {
       icon={Cable}
       variant="primary"
       rule="admin"
-      disabledReason={isReady ? null : 'Every node must be able to get the bridge.'}
+      disabledReason={isReady ? null : 'Every host must be able to get the bridge.'}
       request={(api) => api.hostNetworks.connectLan.mutate}
       input={input}
       refresh="compute"
@@ -80,7 +80,7 @@ const ConnectLanDialog = ({ onClose }: { readonly onClose: () => void }) => {
       onClose={onClose}
     >
       <p>
-        Each node gets a bridge on its LAN interface, one node at a time. VMs in the new network are then directly on
+        Each host gets a bridge on its LAN interface, one host at a time. VMs in the new network are then directly on
         the LAN.
       </p>
       <div className="grid grid-cols-2 items-start gap-3">
@@ -112,7 +112,7 @@ const ConnectLanDialog = ({ onClose }: { readonly onClose: () => void }) => {
           <PlanChanges plan={plan} />
         </details>
       ))}
-      {data && data.connected.length > 0 && <p>These nodes already have the bridge: {data.connected.join(', ')}.</p>}
+      {data && data.connected.length > 0 && <p>These hosts already have the bridge: {data.connected.join(', ')}.</p>}
       {isReady && data.plans.length > 0 && <Consequences lines={describeSafety(data.plans, DEFAULT_TRIAL_SECONDS)} />}
     </ConfirmDialog>
   );

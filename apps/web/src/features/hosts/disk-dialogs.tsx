@@ -159,7 +159,7 @@ const CreatePoolDialog = ({ name, available, onClose }: HostDisks & Closable) =>
     <FormDialog
       form={form}
       title={`Create a storage pool on ${name}`}
-      description="Two disks form a mirror, which survives the failure of one disk. Use the same name on each node, so that VMs can migrate within the pool."
+      description="Two disks form a mirror, which survives the failure of one disk. Use the same name on each host, so that VMs can migrate within the pool."
       verb="Erase and create"
       icon={HardDrive}
       rule="admin"
@@ -275,8 +275,8 @@ const MountNfsDialog = ({ onNfsResult, onClose }: NfsProps) => {
   return (
     <FormDialog
       form={form}
-      title="Mount an NFS export on all nodes"
-      description="Quorate mounts the export, tests it, and creates a shared storage pool. Nodes that join later get the pool too."
+      title="Mount an NFS export on all hosts"
+      description="Quorate mounts the export, tests it, and creates a shared storage pool. Hosts that join later get the pool too."
       verb="Mount and create"
       icon={Network}
       rule="admin"
@@ -294,7 +294,7 @@ const MountNfsDialog = ({ onNfsResult, onClose }: NfsProps) => {
 
 const UnmountNfsDialog = ({ mount: { pool, source }, onNfsResult, onClose }: MountRequest & NfsProps) => (
   <ConfirmDialog
-    title={`Unmount storage pool ${pool} on all nodes?`}
+    title={`Unmount storage pool ${pool} on all hosts?`}
     name={pool}
     verb="Delete and unmount"
     icon={Unplug}

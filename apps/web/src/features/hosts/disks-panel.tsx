@@ -127,7 +127,7 @@ const MOUNT_COLUMNS: Column<Mount>[] = [
 
 /** The tab of a host that shows its disks, and the pools that Quorate has created or mounted on it. */
 export const DisksPanel = ({ name }: { readonly name: string }) => (
-  <ManagedHost name={name}>
+  <ManagedHost name={name} renderReadOnly={(problem) => <CurrentDisks name={name} problem={problem} />}>
     {({ disks }, problem) =>
       problem === null ? (
         <CurrentDisks name={name} />
@@ -140,9 +140,9 @@ export const DisksPanel = ({ name }: { readonly name: string }) => (
   </ManagedHost>
 );
 
-const CurrentDisks = ({ name }: { readonly name: string }) => {
+const CurrentDisks = ({ name, problem }: { readonly name: string; readonly problem?: string }) => {
   const { data, error } = useQuery(useTRPC().hostDisks.list.queryOptions({ name }, LIVE_SLOW));
-  const disabledReason = usePageContext().disabledReasonFor('admin');
+  const disabledReason = usePageContext().disabledReasonFor('admin') ?? problem ?? null;
   // The request keeps the list from the time of the click, so an erase applies only to the content that was shown.
   const [request, setRequest] = useState<DiskDialogRequest | null>(null);
   const [result, setResult] = useState<NfsResult | null>(null);
@@ -169,7 +169,7 @@ const CurrentDisks = ({ name }: { readonly name: string }) => {
       disabledReason,
       onSelect: open('delete'),
     };
-    const unmount = { label: 'Unmount on all nodes…', icon: Unplug, disabledReason, onSelect: open('unmount') };
+    const unmount = { label: 'Unmount on all hosts…', icon: Unplug, disabledReason, onSelect: open('unmount') };
     return { disk: [erase], mirror: [replace, erase], nfs: [unmount] }[mount.kind];
   };
   const renderWipeButton = ({ id, oldStorage }: Disk) => {
@@ -235,7 +235,7 @@ const CurrentDisks = ({ name }: { readonly name: string }) => {
       </Panel>
       <Panel title="Mounted storage" actions={buttons} flush>
         {data.mounts.length === 0 ? (
-          <p className="p-4 text-soft">Create a pool on one disk or a mirror, or mount an NFS export on all nodes.</p>
+          <p className="p-4 text-soft">No storage is mounted.</p>
         ) : (
           <DataTable
             label="Mounted storage"
@@ -293,7 +293,7 @@ const SystemMirrorPanel = ({
 
 const SkippedNodes = ({ action, pool, skipped }: NfsResult) =>
   skipped.length > 0 && (
-    <Notice tone="warning" role="status" title={`Storage pool ${pool} was not ${action}ed on some nodes`}>
+    <Notice tone="warning" role="status" title={`Storage pool ${pool} was not ${action}ed on some hosts`}>
       {skipped.map(({ node, reason }) => (
         <p key={node}>{`${node}: ${reason}`}</p>
       ))}

@@ -16,6 +16,7 @@ import { Plus } from 'lucide-react';
 import { useState } from 'react';
 import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';
+import { Help } from '../../components/help';
 import { usePageContext } from '../../components/page-context';
 import { TaskCard } from '../../components/tasks/task-details';
 import { useOperations } from '../../components/tasks/task-queries';
@@ -76,7 +77,10 @@ const listColumns = ({ config }: HostNetworkReport): Column<HostLink>[] => [
 
 /** The tab of a host that shows and changes its network interfaces. */
 export const HostNetworkPanel = ({ name }: { readonly name: string }) => (
-  <ManagedHost name={name}>
+  <ManagedHost
+    name={name}
+    renderReadOnly={(problem, network) => <HostNetwork host={name} network={network} problem={problem} />}
+  >
     {({ network }, problem) => <HostNetwork key={name} host={name} network={network} problem={problem} />}
   </ManagedHost>
 );
@@ -129,11 +133,19 @@ const HostNetwork = ({ host, network, problem }: NetworkProps) => {
       ) : (
         task && <TaskCard task={task} />
       )}
-      <NetworkNotices network={network} showsLastChange={taskId === null} />
+      {(problem === null || network.revision !== '') && (
+        <NetworkNotices network={network} showsLastChange={taskId === null} />
+      )}
       {removal.failure && <FailureNotice failure={removal.failure} errorTitle="The change is not possible" />}
       <Panel
         title="Interfaces"
-        note="Quorate changes only the interfaces that it manages. It manages an interface once you edit it."
+        note={
+          <Help
+            topic="interfaces"
+            text="Quorate changes only the interfaces that it manages. It manages an interface once you edit it."
+            to="guides/host-networking"
+          />
+        }
         actions={
           <Button size="small" variant="primary" icon={Plus} disabledReason={disabledReason} onClick={create}>
             Create interface

@@ -6,7 +6,7 @@ import type { HostOperationKind, PlannedHost } from '@quorate/core/api/host-oper
 import { describeUpdates } from '@quorate/core/hosts/updates';
 import { type DowntimeConsent, listDowntime, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';
-import { useState } from 'react';
+import { type ReactNode, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FailureNotice } from '../../components/failure-notice';
 import { MigrationPlan } from '../../components/migration-plan';
@@ -30,13 +30,12 @@ const TEXTS = {
   reboot: { verb: 'Reboot', effect: 'The VMs leave the host, and return after it has rebooted and is healthy.' },
   update: {
     verb: 'Update',
-    effect:
-      'One host at a time is drained, updated, rebooted and verified, and its VMs then return. A host without updates is skipped. The first failure stops the update.',
+    effect: 'One host at a time moves its VMs away, updates and reboots. The first failure stops the update.',
   },
   upgrade: {
     verb: 'Upgrade',
     effect:
-      'Quorate creates a cluster backup, installs the release with apt where it is missing, and then restarts one replica at a time. VMs keep running, and no host reboots.',
+      'Quorate creates a cluster backup, installs the release with apt where it is missing, and then restarts on one host at a time. VMs keep running, and no host reboots.',
   },
 } as const;
 
@@ -105,10 +104,10 @@ const HostPlan = ({ host, kind }: { readonly host: PlannedHost; readonly kind: H
   );
 };
 
-type StartProps = { readonly target: OperationTarget; readonly onClose: () => void };
+type StartProps = { readonly target: OperationTarget; readonly extraButtons?: ReactNode; readonly onClose: () => void };
 
 /** Shows the safety check and the plan of an operation, and starts it with one confirmation. */
-export const StartOperationDialog = ({ target, onClose }: StartProps) => {
+export const StartOperationDialog = ({ target, extraButtons, onClose }: StartProps) => {
   const { hosts, version, isLoaded, consent, isAccepted, content } = usePlan(target);
   const { verb, effect } = TEXTS[target.kind];
   const getDisabledReason = (): string | null => {
@@ -121,6 +120,7 @@ export const StartOperationDialog = ({ target, onClose }: StartProps) => {
     <ConfirmDialog
       title={`${verb}${target.kind === 'maintenance' ? ' of' : ''} ${target.name ?? 'all hosts'}${version ? ` to Quorate ${version}` : ''}?`}
       verb={verb}
+      extraButtons={extraButtons}
       variant="primary"
       rule="admin"
       disabledReason={getDisabledReason()}

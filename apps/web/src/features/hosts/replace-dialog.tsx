@@ -3,7 +3,6 @@
 // The dialog that removes a dead host and shows the command for its replacement.
 
 import {
-  describeReplacedRoles,
   describeUnrecoverableVms,
   type ReplacedVm,
   type StartHostReplacementInput,
@@ -98,8 +97,8 @@ const PlanDialog = ({ name, ...props }: Props & { readonly onDone: (started: Sta
       {plan && (
         <>
           <p>
-            A new host takes over the name {name} and its role as {describeReplacedRoles(plan)}. The old host is removed
-            now, and can never rejoin.{plan.isInProgress && ' The earlier invitation is revoked.'}
+            A new host takes over the name {name} and its roles. The old host is removed now, and can never rejoin.
+            {plan.isInProgress && ' The earlier invitation is revoked.'}
           </p>
           <ReplacedVms vms={plan.vms} />
           {plan.warnings.map((warning) => (

@@ -95,8 +95,8 @@ const FinishDialog = ({ replacement, onClose }: DialogProps) => {
     >
       <p>
         {isNode
-          ? 'The node is connected to its storage pools, and becomes schedulable. Provide their storage on the host first.'
-          : 'The new replica has the role and the settings of the old one.'}
+          ? 'The host is connected to its storage pools, and accepts VMs. Provide their storage on the host first.'
+          : 'The new host has the role and the settings of the old one.'}
       </p>
       {network.content}
       <ReplacedVms vms={vms} />

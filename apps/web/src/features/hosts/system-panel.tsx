@@ -30,7 +30,7 @@ const COLUMNS: Column<PackageUpdate>[] = [
 
 /** The tab of a host that shows its operating system and its pending updates. */
 export const SystemPanel = ({ name }: { readonly name: string }) => (
-  <ManagedHost name={name}>
+  <ManagedHost name={name} renderReadOnly={() => <PendingUpdates name={name} />}>
     {(report, problem, quorateVersion) => (
       <>
         <SystemFacts {...report} quorateVersion={quorateVersion} />
@@ -74,7 +74,11 @@ const PendingUpdates = ({ name }: { readonly name: string }) => {
       {!data && !error && <Skeleton className="h-24" />}
       {data && (
         <Panel title="Pending updates" flush>
-          <DataTable label="Pending updates" rows={data.packages} getRowId={(row) => row.name} columns={COLUMNS} />
+          {data.packages.length === 0 ? (
+            <p className="p-4 text-soft">No updates are pending.</p>
+          ) : (
+            <DataTable label="Pending updates" rows={data.packages} getRowId={(row) => row.name} columns={COLUMNS} />
+          )}
         </Panel>
       )}
     </>

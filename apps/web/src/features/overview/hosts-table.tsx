@@ -20,8 +20,8 @@ import { ProgressBar } from '../../ui/progress-bar';
 import { StatusLabel } from '../../ui/status-label';
 import { TONE_STYLES } from '../../ui/tone';
 import { BrowseLatestLink } from '../backups/browse-latest-link';
-import { type Host, isHostDown } from '../nodes/join-hosts';
-import { useHosts } from '../nodes/use-hosts';
+import { type Host, isHostDown } from '../hosts/join-hosts';
+import { useHosts } from '../hosts/use-hosts';
 import { describePartitionedTolerance, evaluateTolerance } from './severity';
 
 /** A larger cluster is represented by its control plane, and by the hosts that are down, busy or most at risk. */

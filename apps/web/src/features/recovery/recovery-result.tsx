@@ -18,7 +18,7 @@ export const RecoveryResult = ({ status }: { readonly status: RecoveryStatus }) 
       >
         <p className="text-soft">
           The cluster cannot tolerate a failure now.{' '}
-          <PageLink href="/join" className="font-medium text-accent underline underline-offset-4">
+          <PageLink href="/add-host" className="font-medium text-accent underline underline-offset-4">
             Add two hosts
           </PageLink>{' '}
           on new or wiped hosts. To rejoin an old host, run{' '}

@@ -31,7 +31,7 @@ export const SetupJoinForm = (props: SetupSecretProps & SetupOperationProps) => 
         control={control}
         name="invitation"
         label="Invitation"
-        hint="In the cluster's dashboard, select Add replica or Add node, and copy the invitation."
+        hint="In the cluster's dashboard, select Add host, and copy the invitation."
         rows={5}
         required
         placeholder="qri_…"

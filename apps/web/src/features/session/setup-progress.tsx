@@ -100,7 +100,7 @@ const JoinNextSteps = ({ role, clusterUrl, isFinished }: SetupJoinOutput & { rea
   <>
     <p className="text-soft">
       {role === 'node'
-        ? 'A node has no dashboard, so this address stops responding.'
+        ? 'A host that only runs VMs has no dashboard, so this address stops responding.'
         : "This host gets a new certificate from the cluster. Your browser can show a warning again, and the host's console shows the new fingerprint."}
       {!isFinished &&
         " If the join fails, this page shows the error. If it succeeds, this page may not change, so check the cluster's dashboard."}

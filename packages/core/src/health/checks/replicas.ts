@@ -172,7 +172,7 @@ export const replicaChecks = {
   }),
   REJOIN_WAITING: defineCheck<{ readonly name: string; readonly reason: RejoinReason; readonly agoMs: number }>({
     guide: 'troubleshooting/lost-quorum#approve-a-rejoin-request',
-    button: { label: 'Review request', href: '/replicas' },
+    button: { label: 'Review request', href: '/control-plane' },
     example: { name: 'quorate-1', reason: 'corrupt', agoMs: 0 },
     find: ({ rejoins, nowMs }) =>
       rejoins.map((rejoin) => ({ ...rejoin, agoMs: Math.max(0, nowMs - rejoin.requestedAtMs) })),

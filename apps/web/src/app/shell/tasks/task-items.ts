@@ -8,7 +8,7 @@ import { hostPagePath } from '../../../components/host-link';
 
 type Link = { readonly name: string; readonly href: string | null };
 
-const REPLICAS = { name: 'Replicas', href: '/replicas' };
+const REPLICAS = { name: 'Control plane', href: '/control-plane' };
 
 /** The page of a task without a subject, by the first pattern that matches its kind. */
 const DEFAULT_LINKS: readonly (readonly [RegExp, Link])[] = [
@@ -34,7 +34,7 @@ const SUBJECT_PATHS = {
   pool: (name: string) => `/storage?name=${encodeURIComponent(name)}`,
   policy: () => '/backups?tab=policies',
   project: () => '/vms',
-  replica: (name: string) => hostPagePath(name, 'replica'),
+  replica: (name: string) => hostPagePath(name),
   host: (name: string) => hostPagePath(name),
 } as const;
 

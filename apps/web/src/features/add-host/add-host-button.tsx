@@ -1,0 +1,17 @@
+'use client';
+
+import { Plus } from 'lucide-react';
+import { usePageContext } from '../../components/page-context';
+import { navigate } from '../../lib/navigate';
+import { Button } from '../../ui/button';
+
+export const AddHostButton = () => (
+  <Button
+    variant="primary"
+    icon={Plus}
+    disabledReason={usePageContext().disabledReasonFor('admission')}
+    onClick={() => navigate('/add-host')}
+  >
+    Add host
+  </Button>
+);

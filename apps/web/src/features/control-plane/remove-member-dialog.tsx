@@ -1,0 +1,75 @@
+'use client';
+
+import { useQuery } from '@tanstack/react-query';
+import { Trash2 } from 'lucide-react';
+import { useRef, useState } from 'react';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { FailureNotice } from '../../components/failure-notice';
+import { memberLabel } from '../../components/member-label';
+import { useTRPC } from '../../lib/api-context';
+import { toApiFailure } from '../../lib/api-failure';
+import { Checkbox } from '../../ui/checkbox';
+import { Skeleton } from '../../ui/skeleton';
+import type { MemberDialogProps } from './member-dialog-props';
+import { removalPreviewQuery } from './member-queries';
+import { RemovalPreviewView } from './removal-preview-view';
+import { removalDisabledReason } from './removal-readiness';
+import { REPLICAS_PANEL_ID } from './replicas-panel-id';
+
+/**
+ * Confirms removing a replica or evicting a learner. The dialog shows the daemon's safety check and requires the
+ * replica's name only for an unsafe removal.
+ */
+export const RemoveMemberDialog = ({ member, disabledReason, onClose, onDone }: MemberDialogProps) => {
+  const trpc = useTRPC();
+  const label = memberLabel(member);
+  const [isForced, setIsForced] = useState(false);
+  const preview = useQuery(removalPreviewQuery(trpc, member.id));
+  const isLearner = member.role === 'learner';
+  const verb = isLearner ? 'Evict' : 'Remove';
+
+  // The button that opened the dialog disappears with the replica's row, so the focus must return to the panel.
+  const isRemoved = useRef(false);
+
+  const verdict = preview.data?.verdict;
+  const reason = disabledReason ?? removalDisabledReason({ preview: preview.data, isForced });
+  const finish = (): void => {
+    isRemoved.current = true;
+    onDone(`${label} was ${isLearner ? 'evicted' : 'removed'}.`);
+  };
+
+  return (
+    <ConfirmDialog
+      title={`${verb} ${label}?`}
+      description={
+        isLearner
+          ? 'Its join is rolled back. The host keeps its data and can join again.'
+          : 'The replica will be removed from the cluster immediately. Its data remains on its disk.'
+      }
+      returnFocus={() => (isRemoved.current ? document.getElementById(REPLICAS_PANEL_ID) : null)}
+      name={verdict === 'unsafe' ? label : null}
+      verb={`${verb} ${label}`}
+      icon={Trash2}
+      disabledReason={reason}
+      request={(api) => api.cluster.removeMember.mutate}
+      input={{ id: member.id, force: verdict === 'unsafe' && isForced }}
+      refresh={(trpc) => [trpc.cluster.status.queryFilter()]}
+      awaitRefresh
+      errorTitle={`Failed to ${isLearner ? 'evict' : 'remove'} ${label}`}
+      onDone={finish}
+      onClose={onClose}
+    >
+      {preview.isPending && <Skeleton className="h-32 w-full" />}
+      {preview.isError && (
+        <FailureNotice failure={toApiFailure(preview.error)} errorTitle="Failed to check whether the removal is safe" />
+      )}
+      {preview.data && !(isLearner && verdict === 'safe') && <RemovalPreviewView preview={preview.data} />}
+      {verdict === 'unsafe' && (
+        <Checkbox checked={isForced} onChange={setIsForced}>
+          <span className="font-medium">Remove anyway</span>
+          <span className="block text-soft">I accept the reduced failure tolerance described above.</span>
+        </Checkbox>
+      )}
+    </ConfirmDialog>
+  );
+};
