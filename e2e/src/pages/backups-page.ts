@@ -1,4 +1,4 @@
-/** The page object that browser tests use for the "Cluster backups" page. */
+/** The page object that browser tests use for cluster backups. */
 import type { Locator, Page } from '@playwright/test';
 import { goTo } from './all-pages';
 
@@ -13,7 +13,7 @@ export type BackupsPage = {
   /** The confirmation dialog. */
   readonly confirmation: Locator;
   readonly calendar: Locator;
-  /** Returns the list item that shows a replica's backup policy and status. */
+  /** Returns the row of a host on the Destinations tab. */
   readonly policy: (replica: string) => Locator;
   /** Closes the drawer. */
   readonly close: () => Promise<void>;
@@ -21,7 +21,7 @@ export type BackupsPage = {
 };
 
 export const createBackupsPage = (page: Page): BackupsPage => {
-  const list = page.getByRole('list', { name: 'Backups', exact: true });
+  const list = page.getByRole('list', { name: 'Cluster backups', exact: true });
   const drawer = page.getByRole('dialog', { name: 'Backup', exact: true });
   return {
     list,
@@ -29,13 +29,14 @@ export const createBackupsPage = (page: Page): BackupsPage => {
     tile: (name) =>
       page
         .getByRole('region', { name: 'Cluster backup summary' })
-        .locator('div', { has: page.getByText(name, { exact: true }) })
+        .locator('div', { has: page.getByText(name) })
         .last(),
     operations: page.getByRole('list', { name: 'Operations' }),
     drawer,
     confirmation: page.getByRole('alertdialog'),
     calendar: page.getByRole('table', { name: 'Backups by day' }),
-    policy: (replica) => page.getByRole('list', { name: 'Status by replica' }).getByRole('listitem', { name: replica }),
+    policy: (replica) =>
+      page.getByRole('table', { name: 'Cluster backups by host' }).getByRole('row', { name: replica }),
     close: async () => {
       await drawer.getByRole('button', { name: 'Close' }).click();
       await drawer.waitFor({ state: 'detached' });

@@ -74,9 +74,11 @@ test.describe('the Cluster backups page', () => {
     const replica = await cluster.bootstrap();
     await createDashboardPage(page).open(replica.publicUrl, cluster.adminToken());
     await expect(createDashboardPage(page).streamStatus).toContainText('Live', uiWait);
-    await openPageByShortcut(page, 'b', 'Cluster backups');
+    await openPageByShortcut(page, 'b', 'Backups');
+    await backups.goTo('/backups?tab=destinations');
     await expect(backups.policy('quorate-0')).toContainText(BACKUP_DIR, uiWait);
     await expect(backups.policy('quorate-0')).toContainText('the last 7 backups');
+    await backups.goTo('/backups');
     // The scheduler creates the first backup automatically.
     await expect(backups.rows).toHaveCount(1, uiWait);
     await expect(backups.rows.first()).toContainText('scheduled');
@@ -88,10 +90,6 @@ test.describe('the Cluster backups page', () => {
     await expect(backups.rows).toHaveCount(2, uiWait);
     await expect(backups.rows.first()).toContainText('on demand');
     await expect(backups.rows.first()).toContainText('Verified', uiWait);
-    await expect(backups.rows.first()).toContainText('passed a test restore in');
-    // The row shows both the browser's local time and UTC, which the backup's file name uses.
-    await expect(backups.rows.first()).toContainText('UTC+5:45');
-    await expect(backups.rows.first().locator('time')).toContainText(/ UTC$/);
     await expect(backups.tile('Latest verified')).toContainText('target: under 12 h', uiWait);
     await expect(backups.tile('Restore time')).toContainText(/\d (ms|s)/);
     await expect(backups.tile('Next backup')).toContainText('on quorate-0', uiWait);
@@ -106,9 +104,10 @@ test.describe('the Cluster backups page', () => {
     cluster,
   }) => {
     const replica = cluster.replica(0);
-    const policy = page.getByRole('region', { name: 'Policy', exact: true });
+    const policy = page.getByRole('region', { name: 'Cluster backup policy', exact: true });
     const form = page.getByRole('dialog', { name: 'Backup policy' });
     const save = form.getByRole('button', { name: 'Save' });
+    await backups.goTo('/backups?tab=policies');
     await policy.getByRole('button', { name: 'Edit policy' }).click();
     await form.getByLabel('Last', { exact: true }).fill('1');
     await expect(form.getByRole('list', { name: 'Backups to be deleted' }).getByRole('listitem')).toHaveCount(
@@ -125,7 +124,7 @@ test.describe('the Cluster backups page', () => {
     await expect(form.getByRole('alert')).toContainText('modified the policy while you were editing', uiWait);
     await form.getByRole('button', { name: 'Keep my changes' }).click();
     await save.click();
-    await expect(backups.policy('quorate-0')).toContainText('the last 9 backups', uiWait);
+    await expect(policy).toContainText('the last 9 backups', uiWait);
     const tokenResult = expectSuccess(
       'quorate token create',
       await replica.quorate(['token', 'create', '--name', 'looker', '--role', 'viewer', '--json']),
@@ -142,7 +141,8 @@ test.describe('the Cluster backups page', () => {
     await viewerSession.page.close();
     await policy.getByRole('button', { name: 'Reset policy' }).click();
     await backups.confirmation.getByRole('button', { name: 'Reset policy' }).click();
-    await expect(backups.policy('quorate-0')).toContainText('the last 7 backups', uiWait);
+    await expect(policy).toContainText('the last 7 backups', uiWait);
+    await backups.goTo('/backups');
   });
 
   test("shows a backup's verification checks, record counts and a link to the verification jobs", async ({
@@ -275,12 +275,12 @@ test.describe('the Cluster backups page', () => {
     renameSync(BACKUP_DIR, `${BACKUP_DIR}.away`);
     writeFileSync(BACKUP_DIR, '');
     await page.getByRole('button', { name: 'Create backup', exact: true }).click();
-    await expect(page.getByText('Backups are failing on quorate-0')).toBeVisible(uiWait);
+    await expect(page.getByText('Cluster backups are failing on quorate-0')).toBeVisible(uiWait);
     await checkBothThemes(page, 'failing');
     rmSync(BACKUP_DIR);
     renameSync(`${BACKUP_DIR}.away`, BACKUP_DIR);
     await page.getByRole('button', { name: 'Create backup', exact: true }).click();
-    await expect(page.getByText('Backups are failing on quorate-0')).toHaveCount(0, uiWait);
+    await expect(page.getByText('Cluster backups are failing on quorate-0')).toHaveCount(0, uiWait);
   });
 
   test('shows a backup summary on the Overview page', async ({ page, backups, problems }) => {

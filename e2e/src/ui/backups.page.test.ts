@@ -1,10 +1,10 @@
-/** Tests the recovery kit step, deleted backups and Object Lock on the Cluster backups page, against a fake replica. */
+/** Tests the recovery kit step, deleted backups and Object Lock of cluster backups. */
 
 import { expect } from '@playwright/test';
 import type { DeletedSnapshot } from '@quorate/core/api/backups';
 import type { ObjectLockStatus } from '@quorate/core/cluster-backups/snapshots/object-lock-status';
 import { resetAndGoTo } from '../pages/all-pages';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
 
 const PASSPHRASE = 'five grey herons and a cat';
 const DELETED: DeletedSnapshot = {
@@ -26,43 +26,11 @@ const OBJECT_LOCK: ObjectLockStatus = {
   reduced: [],
 };
 
-test.describe('the Cluster backups page', () => {
-  let hasKit = false;
-  let deleted = [DELETED];
-  const savedBuckets: unknown[] = [];
-  test.use({
-    replicaOptions: {
-      services: ({ backupPolicy, backups, recoveryKit }) => ({
-        recoveryKit: {
-          ...recoveryKit,
-          create: (...args) => {
-            hasKit = true;
-            return recoveryKit.create(...args);
-          },
-          state: async () => ({ last: null, problem: hasKit ? null : 'never' }),
-        },
-        backupPolicy: {
-          ...backupPolicy,
-          set: async ({ s3 }, { signal }) => {
-            savedBuckets.push(s3);
-            return { before: null, after: await backupPolicy.get(signal) };
-          },
-        },
-        backups: {
-          ...backups,
-          status: async (...args) => ({ ...(await backups.status(...args)), objectLock: OBJECT_LOCK }),
-          listDeleted: async () => ({ snapshots: deleted }),
-          undelete: async (name) => {
-            deleted = deleted.filter((snapshot) => snapshot.name !== name);
-            return { restored: ['quorate-0'], waiting: ['quorate-2'] };
-          },
-        },
-      }),
-    },
-  });
-
+test.describe('cluster backups', () => {
   test('saves a new bucket only after a recovery kit was downloaded', async ({ page, replica }) => {
-    await resetAndGoTo(page, '/backups?policy=edit');
+    const saved = await replica.spy('backups.policy.set', await replica.api.backups.policy.get.query());
+    await resetAndGoTo(page, '/backups?tab=destinations');
+    await page.getByRole('button', { name: 'Configure…' }).click();
     const form = page.getByRole('dialog', { name: 'Backup policy' });
     const save = form.getByRole('button', { name: 'Save', exact: true });
     const createKit = form.getByRole('button', { name: 'Create recovery kit' });
@@ -93,16 +61,18 @@ test.describe('the Cluster backups page', () => {
     await page.getByRole('dialog', { name: 'Recovery kit created' }).getByRole('button', { name: 'Done' }).click();
     await expect(save).toBeEnabled();
     await expect(createKit).toHaveCount(0);
-    expect(savedBuckets).toEqual([]);
+    expect(saved).toEqual([]);
 
     await save.click();
     await expect(page.getByText('The backup policy was saved')).toBeVisible();
-    expect(savedBuckets).toMatchObject([{ endpoint: 'https://s3.example.com', bucket: 'acme' }]);
+    expect(saved).toMatchObject([{ s3: { endpoint: 'https://s3.example.com', bucket: 'acme' } }]);
   });
 
-  test('undeletes a backup, and names the replica that has not restored its copy yet', async ({ page }) => {
+  test('undeletes a backup, and names the host that has not restored its copy yet', async ({ page, replica }) => {
+    const undeleted = await replica.spy('backups.undelete', { restored: ['quorate-0'], waiting: ['quorate-2'] });
+    await replica.patch('backups.listDeleted', () => ({ snapshots: undeleted.length === 0 ? [DELETED] : [] }));
     await resetAndGoTo(page, '/backups');
-    const panel = page.getByRole('region', { name: 'Recently deleted', exact: true });
+    const panel = page.getByRole('region', { name: 'Recently deleted cluster backups', exact: true });
     await panel.getByRole('button', { name: 'Show' }).click();
     await expect(panel.getByRole('row').last()).toContainText(/Expired.*quorate-0 and quorate-2/);
     await panel.getByRole('button', { name: `Undelete ${DELETED.name}` }).click();
@@ -110,10 +80,13 @@ test.describe('the Cluster backups page', () => {
     await expect(panel).toHaveCount(0);
   });
 
-  test('shows why Object Lock needs attention', async ({ page }) => {
-    await resetAndGoTo(page, '/backups');
-    await expect(page.getByRole('region', { name: 'Object Lock' })).toContainText(
-      /Needs attention.*not extended in time.*compliance mode.*12 objects locked/,
+  test('shows why Object Lock needs attention', async ({ page, replica }) => {
+    await replica.patch('backups.status', async (real) => ({
+      status: { ...(await real()).status, objectLock: OBJECT_LOCK },
+    }));
+    await resetAndGoTo(page, '/backups?tab=destinations');
+    await expect(page.getByRole('region', { name: 'Object store' })).toContainText(
+      /Needs attention.*compliance mode.*12 objects locked.*not extended in time/,
     );
   });
 });

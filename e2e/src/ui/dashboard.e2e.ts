@@ -31,8 +31,11 @@ test.describe('the dashboard', () => {
     const passphrase = 'five grey herons and a cat';
     await createSignInPage(page).signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
     await expect(dashboard.tolerance).toContainText('no redundancy');
-    await goTo(page, '/certificates');
-    await page.getByRole('button', { name: 'Create recovery kit' }).click();
+    await goTo(page, '/recovery');
+    await page
+      .getByRole('region', { name: 'Recovery kit' })
+      .getByRole('button', { name: 'Create recovery kit' })
+      .click();
     await dashboard.dialog.getByLabel('Kit passphrase').fill(passphrase);
     await dashboard.dialog.getByLabel('Confirm passphrase').fill(passphrase);
     await dashboard.dialog.getByLabel('Current password').fill(readPassword(first));

@@ -1,4 +1,4 @@
-/** Tests network diagrams, security groups, load balancers and a VM's networking in Chromium against a fake replica. */
+/** Tests network diagrams, security groups, load balancers and the connection check in Chromium. */
 
 import { expect, type Page } from '@playwright/test';
 import type { NetworkTopology } from '@quorate/core/api/networks';
@@ -7,8 +7,7 @@ import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive, expectTabOrder } from '../pages/page-assertions';
 import { createSignInPage } from '../pages/sign-in-page';
 import { createVmsPage } from '../pages/vms-page';
-import { test as base } from './testing/page-fixtures';
-import { withSampleHardware } from './testing/sample-hardware';
+import { test } from './testing/simulated-fixtures';
 
 const NODE_COUNT = 20;
 const FAILED_PROBES = [
@@ -54,72 +53,28 @@ const enlarge = ({ network }: NetworkTopology): NetworkTopology => ({
   ],
 });
 
-// An `afterEach` hook would also run for a skipped test, and would then fail to launch Chromium.
-const test = base.extend({
-  page: async ({ page, problems }, use) => {
-    await use(page);
-    expect(problems).toEqual([]);
-  },
-});
-
 test.describe('networking in the dashboard', () => {
-  const inputs: object[] = [];
-  const record =
-    <Input extends object, Context, Output>(call: (input: Input, context: Context) => Output) =>
-    (input: Input, context: Context): Output => {
-      inputs.push(input);
-      return call(input, context);
-    };
-  test.use({
-    replicaOptions: {
-      services: ({ vms, nodes, networks, securityGroups, loadBalancers }) => ({
-        vms: { ...withSampleHardware(vms), update: record(vms.update) },
-        nodes: {
-          ...nodes,
-          list: async (...args) => ({
-            unreadable: [],
-            items: (await nodes.list(...args)).items.map((node) =>
-              node.metadata.name === 'quorate-1'
-                ? { ...node, status: { ...node.status, network: { mode: 'user', missing: ['dnsmasq'], problems: [] } } }
-                : node,
-            ),
-          }),
-        },
-        networks: {
-          ...networks,
-          topology: async (...args) => {
-            const topology = await networks.topology(...args);
-            return topology.network.metadata.isBuiltIn ? enlarge(topology) : topology;
-          },
-        },
-        securityGroups: {
-          ...securityGroups,
-          create: record(securityGroups.create),
-          update: record(securityGroups.update),
-        },
-        loadBalancers: { ...loadBalancers, create: record(loadBalancers.create), update: record(loadBalancers.update) },
-      }),
-    },
-  });
+  test.describe.configure({ mode: 'serial' });
+  test.use({ replicaOptions: { runsVms: true } });
+  test.beforeEach(({ replica }) => replica.clearPatches());
 
   const press = (page: Page, name: string) => createVmsPage(page).press(name);
   const field = (page: Page, label: string) => page.getByLabel(label, { exact: true });
   const expectText = (page: Page, text: string | RegExp) => expect(page.locator('main')).toContainText(text);
-  /** Submits the open dialog, waits until it closes, and returns its request. */
   const submit = async (page: Page, verb: string) => {
     await press(page, verb);
     await expect(page.getByRole('dialog')).toHaveCount(0);
-    return inputs.pop();
   };
   const remove = async (page: Page, noun: string, name: string) => {
     await selectAction(page, name, 'Delete…');
-    await createVmsPage(page).confirm(name, `Delete ${noun}`);
+    await press(page, `Delete ${noun}`);
     await expect(field(page, `Actions for ${name}`)).toHaveCount(0);
   };
-  const drawnNodes = (page: Page) => page.locator('figure [aria-label="Nodes"] > li');
+  const drawnNodes = (page: Page) => page.locator('figure [aria-label="Hosts"] > li');
   const drawnVms = (page: Page) => drawnNodes(page).locator('a');
 
-  test('draws the nodes with failed probes first, and finds one of 600 VMs', async ({ page }) => {
+  test('draws the nodes with failed probes first, and finds one of 600 VMs', async ({ page, replica }) => {
+    await replica.patch('networks.topology', async (real) => enlarge(await real()));
     await resetAndGoTo(page, '/networks');
     await expect(drawnNodes(page)).toHaveCount(12);
     await expect(drawnNodes(page).first()).toContainText(/node-19.*Cannot reach node-1\..*do not reach node-2\./);
@@ -127,29 +82,70 @@ test.describe('networking in the dashboard', () => {
     await expect(drawnVms(page)).toHaveText(['vm-598']);
   });
 
-  test('names the rule that allows a connection, and the group that denies one', async ({ page }) => {
+  test('names the rule that allows a connection, and the group that denies one', async ({ page, replica }) => {
+    for (const app of ['web', 'db']) await replica.createVm(`${app}1`, { powerState: 'stopped' }, { labels: { app } });
+    await replica.api.securityGroups.create.mutate({
+      metadata: { name: 'db' },
+      spec: {
+        selector: 'app=db',
+        inbound: [{ protocol: 'tcp', ports: ['5432'], peer: { type: 'selector', selector: 'app=web' } }],
+      },
+    });
     await resetAndGoTo(page, '/networks?check=1&from=web1&to=db1&port=5432');
-    await expectText(page, /on port 5432 is allowed.*Rule: tcp:5432 from app=web/);
+    await expect(page.getByRole('dialog')).toContainText(/on port 5432 is allowed.*Rule: tcp:5432 from app=web/);
+    await expectAccessibleAndResponsive(page, 'connection-check');
     await field(page, 'Port').fill('80');
     await field(page, 'Port').press('Enter');
-    await expectText(page, /on port 80 is denied.*Security groups: db/);
+    await expect(page.getByRole('dialog')).toContainText(/on port 80 is denied.*Security groups: db/);
   });
 
-  test('does not apply a new group to all VMs because its selector is empty', async ({ page }) => {
+  test('applies a group to ticked VMs, and never to all VMs because its selector is empty', async ({
+    page,
+    replica,
+  }) => {
+    const listVms = async () =>
+      (await replica.api.securityGroups.get.query({ name: 'logs' })).status.vms.map(({ name }) => name);
     await resetAndGoTo(page, '/networks?tab=security-groups&new=1');
     await field(page, 'Name').fill('logs');
+    await page.getByRole('radio', { name: 'By label' }).check();
     await press(page, 'Create');
-    await expect(field(page, 'VM selector')).toHaveAccessibleDescription(/Enter a selector/);
-    await field(page, 'VM selector').fill('app=logs');
-    expect(await submit(page, 'Create')).toMatchObject({ spec: { selector: 'app=logs', outbound: null } });
-    await expectText(page, 'logs: The rules are not enforced');
+    await expect(field(page, 'Label selector')).toHaveAccessibleDescription(/Enter a selector/);
+    await field(page, 'Label selector').fill('app=web');
+    await submit(page, 'Create');
+    await selectAction(page, 'logs', 'Edit…');
+    await page.getByRole('radio', { name: 'Selected VMs' }).check();
+    await expect(page.getByRole('checkbox', { name: 'web1' })).toBeChecked();
+    await page.getByRole('checkbox', { name: 'db1' }).check();
+    await expectAccessibleAndResponsive(page, 'security-group-vms');
+    await submit(page, 'Save');
+    expect(await listVms()).toEqual(['db1', 'web1']);
+    await selectAction(page, 'logs', 'Edit…');
+    await page.getByRole('checkbox', { name: 'db1' }).uncheck();
+    await submit(page, 'Save');
+    expect(await listVms()).toEqual(['web1']);
   });
 
-  test('expands a large drawing, and shows the backends of a load balancer', { tag: '@extended' }, async ({ page }) => {
+  test('creates a bridge network with a VLAN tag and an MTU', { tag: '@extended' }, async ({ page, replica }) => {
+    await resetAndGoTo(page, '/networks?new=1');
+    await field(page, 'Name').fill('storage');
+    await field(page, 'Type').selectOption('bridge');
+    await page.getByLabel('MTU').fill('9000');
+    await page.getByLabel('VLAN tag').fill('40');
+    await submit(page, 'Create');
+    const { spec } = await replica.api.networks.get.query({ name: 'storage' });
+    expect(spec).toMatchObject({ type: 'bridge', bridge: 'br0', mtu: 9_000, vlan: 40 });
+    await expectAccessibleAndResponsive(page, 'networks');
+  });
+
+  test('expands a large drawing, and shows the backends of a load balancer', { tag: '@extended' }, async ({
+    page,
+    replica,
+  }) => {
+    await replica.patch('networks.topology', async (real) => enlarge(await real()));
     await resetAndGoTo(page, '/networks');
     await drawnNodes(page).first().waitFor();
     await expectAccessibleAndResponsive(page, 'network-large');
-    await press(page, 'Show more nodes');
+    await press(page, 'Show more hosts');
     await expect(drawnNodes(page)).toHaveCount(NODE_COUNT);
     await page.getByLabel('Show only its 2 backends').click();
     await expect(drawnVms(page)).toHaveText(['vm-599', 'vm-0']);
@@ -196,9 +192,9 @@ test.describe('networking in the dashboard', () => {
     await ports.fill('443, 8000-8099');
     await field(page, 'CIDR block').fill('10.0.0.0/8');
     const outbound = [{ protocol: 'tcp', ports: ['443', '8000-8099'], peer: { type: 'cidr', cidr: '10.0.0.0/8' } }];
-    expect(await submit(page, 'Save')).toEqual({
-      name: 'dns',
-      metadata: { ...metadata, resourceVersion: '1' },
+    await submit(page, 'Save');
+    expect(await replica.api.securityGroups.get.query({ name: 'dns' })).toMatchObject({
+      metadata,
       spec: { selector: '', inbound: [kept], outbound },
     });
     await expectText(page, 'tcp:443,8000-8099 to 10.0.0.0/8');
@@ -223,18 +219,20 @@ test.describe('networking in the dashboard', () => {
     await expect(page.getByRole('dialog')).toContainText('was changed by another request');
   });
 
-  test('creates, edits, shows and deletes a load balancer', { tag: '@extended' }, async ({ page }) => {
+  test('creates, edits, shows and deletes a load balancer', { tag: '@extended' }, async ({ page, replica }) => {
+    const getBalancer = () => replica.api.loadBalancers.get.query({ name: 'api' });
     await resetAndGoTo(page, '/networks?tab=load-balancers&new=1');
     await field(page, 'Name').fill('api');
-    await field(page, 'Backend selector').fill('app=api');
+    await field(page, 'Backend selector').fill('app=web');
     await page.getByLabel('Publish a port').check();
     await press(page, 'Create');
     await expect(field(page, 'Published port')).toHaveAccessibleDescription(/from 1 to 65535/);
     await field(page, 'Published port').fill('30443');
     await field(page, 'Allowed sources').fill('192.0.2.0/24');
     await expectAccessibleAndResponsive(page, 'load-balancer-create');
-    const spec = { selector: 'app=api', port: 80, published: { port: 30_443, allowedSources: ['192.0.2.0/24'] } };
-    expect(await submit(page, 'Create')).toMatchObject({ metadata: { name: 'api' }, spec });
+    const spec = { selector: 'app=web', port: 80, published: { port: 30_443, allowedSources: ['192.0.2.0/24'] } };
+    await submit(page, 'Create');
+    expect(await getBalancer()).toMatchObject({ spec });
     await selectAction(page, 'api', 'Edit…');
     await field(page, 'Backend port').fill('8080');
     await page.getByRole('dialog').getByText('Advanced').click();
@@ -242,45 +240,16 @@ test.describe('networking in the dashboard', () => {
     for (const label of ['Use TLS', 'Close the connections', 'PROXY protocol']) await page.getByLabel(label).check();
     await expectAccessibleAndResponsive(page, 'load-balancer-edit');
     const healthCheck = { port: 8_008, tls: true, closeConnections: true };
-    expect(await submit(page, 'Save')).toMatchObject({
-      metadata: { resourceVersion: '1' },
+    await submit(page, 'Save');
+    expect(await getBalancer()).toMatchObject({
       spec: { ...spec, targetPort: 8_080, healthCheck, proxyProtocol: true },
     });
     await press(page, 'api');
-    await expect(page.getByRole('dialog')).toContainText(/api\.default\.internal:80.*192\.0\.2\.10:30443/);
-    await expect(page.getByRole('row', { name: /^web-2/ })).toContainText(/down.*Connection failed/);
+    await expect(page.getByRole('dialog')).toContainText(/api\.default\.internal:80.*192\.0\.2\.0\/24/);
     await expectAccessibleAndResponsive(page, 'load-balancer-details');
     await press(page, 'Close');
     await remove(page, 'load balancer', 'api');
-    await remove(page, 'load balancer', 'shop');
     await expectText(page, 'No load balancers');
-  });
-
-  test("shows a VM's names and groups, and edits its port forwards and filters while it runs", {
-    tag: '@extended',
-  }, async ({ page }) => {
-    await resetAndGoTo(page, '/vms?name=db1');
-    await expectText(
-      page,
-      /fd12:3456:789a:1:5054:ff:fe00:101.*Security groupsdb.*db1\.default\.internal.*quorate ssh db1/,
-    );
-    await expectAccessibleAndResponsive(page, 'vm-networking');
-    await press(page, 'Edit NICs…');
-    await field(page, 'Apply security groups').check();
-    await field(page, 'Port forwarding').fill('2222:22');
-    await expectAccessibleAndResponsive(page, 'vm-nics');
-    const nics = [{ forwards: [{ hostPort: 2_222, guestPort: 22 }] }, { vlan: 20, securityGroups: true }];
-    expect(await submit(page, 'Save')).toMatchObject({
-      name: 'db1',
-      metadata: { resourceVersion: expect.any(String) },
-      spec: { nics },
-    });
-  });
-
-  test('shows what a node lacks for overlay networks', { tag: '@extended' }, async ({ page }) => {
-    await resetAndGoTo(page, '/hosts?name=quorate-1');
-    await expect(page.getByRole('region', { name: 'Summary' })).toContainText(/restricted.*Missing: dnsmasq/);
-    await expectAccessibleAndResponsive(page, 'node-networking');
   });
 
   test('finds a security group in the command palette', { tag: '@extended' }, async ({ page }) => {
@@ -295,13 +264,9 @@ test.describe('networking in the dashboard', () => {
     openPage,
     replica,
   }) => {
-    const { url, viewer } = replica;
     const { page: viewerPage } = await openPage();
-    await createSignInPage(viewerPage).signIn(url, viewer);
-    await viewerPage.getByLabel('Current password').fill(viewer.password);
-    for (const label of ['New password', 'Confirm password'])
-      await viewerPage.getByLabel(label).fill('seven ferries at midnight');
-    await viewerPage.getByRole('button', { name: 'Change password' }).click();
+    await createSignInPage(viewerPage).signIn(replica.url, await replica.createUser('vera', { role: 'viewer' }));
+    await expect(viewerPage.getByRole('heading', { level: 1, name: 'Overview' })).toBeVisible();
     await resetAndGoTo(viewerPage, '/networks?check=1&from=web1&to=db1&port=5432');
     await viewerPage.getByRole('link', { name: 'db', exact: true }).click();
     await expect(viewerPage.getByRole('button', { name: 'Create security group' })).toBeDisabled();

@@ -156,7 +156,7 @@ test.describe('projects in the dashboard', () => {
     await field(admin, 'Project').selectOption('shop');
     await press(admin, 'Continue');
     await field(admin, 'Name').fill('all');
-    await admin.getByText('Apply to all VMs').click();
+    await admin.getByRole('radio', { name: 'All VMs' }).check();
     await expect(admin.getByText('Matching VMs: web.shop.')).toBeVisible();
     await submit(admin, 'Create');
     await expect(admin.getByRole('rowheader', { name: 'all.shop' })).toBeVisible();
@@ -165,7 +165,7 @@ test.describe('projects in the dashboard', () => {
     await press(developer, 'Back up now…');
     await developer.getByText('Verify the backup by booting').click();
     await submit(developer, 'Create backup');
-    await expect(developer.getByText('Retained until')).toBeVisible(jobWait);
+    await expect(developer.getByRole('button', { name: /^Restore backup of/ })).toBeVisible(jobWait);
     await expect(await openAction(developer, /^Actions for backup/, 'Delete…')).toContainText('Only an administrator');
   });
 

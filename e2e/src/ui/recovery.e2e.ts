@@ -57,9 +57,9 @@ test.describe('quorum recovery in the dashboard', () => {
     await Promise.all([1, 2].map((index) => cluster.replica(index).killAll()));
     for (const index of [1, 2]) cluster.replica(index).wipe();
     await page.getByRole('link', { name: 'recover the cluster' }).click({ timeout: QUORUM_LOSS_TIMEOUT_MS });
-    await expect(page.getByRole('heading', { level: 1, name: 'Disaster recovery' })).toBeVisible();
-    const members = page.getByRole('list', { name: 'Replica status' });
-    await expect(members.getByRole('listitem', { name: 'quorate-0' })).toContainText('This replica');
+    await expect(page.getByRole('heading', { level: 1, name: 'Recovery' })).toBeVisible();
+    const members = page.getByRole('list', { name: 'Host status' });
+    await expect(members.getByRole('listitem', { name: 'quorate-0' })).toContainText('This host');
     for (const name of ['quorate-1', 'quorate-2'])
       await expect(members.getByRole('listitem', { name })).toContainText('Unreachable');
     await expect(page.getByText(/Writes acknowledged only by quorate-1 and quorate-2 after/)).toBeVisible();

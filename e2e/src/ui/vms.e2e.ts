@@ -154,14 +154,11 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await saveScreenshot(page, 'first-vm-last-migration');
   });
 
-  test('backs up the running VM, and schedules backups', async ({ page, vmsPage }) => {
+  test('backs up the running VM', async ({ page, vmsPage }) => {
     await vmsPage.openTab('Backups');
-    await vmsPage.press('Schedule…');
-    await vmsPage.press('Save schedule');
-    await expect(page.getByRole('link', { name: `backup-${VM_NAME}` })).toBeVisible(guestWait);
     await vmsPage.press('Back up now…');
     await vmsPage.press('Create backup');
-    await expect(page.getByRole('table', { name: 'Backups' })).toContainText(/(?<!not )verified/, guestWait);
+    await expect(page.getByRole('table', { name: 'VM backups' })).toContainText(/(?<!not )verified/, guestWait);
     await saveScreenshot(page, 'first-machine-backups');
     await vmsPage.openTab('Console');
   });
@@ -202,8 +199,8 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await vmsPage.press('Power off');
     await expect(vmsPage.state).toHaveText('stopped', guestWait);
     await vmsPage.openTab('Backups');
-    await page.getByRole('table', { name: 'Backups' }).getByRole('button').last().click();
-    await page.getByRole('menuitem', { name: 'Restore in place…' }).click();
+    await page.getByRole('button', { name: /^Restore backup of/ }).click();
+    await page.getByRole('radio', { name: 'In place' }).check();
     await expect(page.getByRole('list', { name: 'Changes' })).toContainText('will be replaced');
     await saveScreenshot(page, 'first-vm-restore-in-place');
     await vmsPage.confirm(VM_NAME, 'Restore in place');
@@ -220,7 +217,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await clickLink(page, 'Policies');
     await vmsPage.press('Create policy…');
     await page.getByLabel('Name').fill('nightly');
-    await expect(page.getByText(`1 VM matches: ${VM_NAME}`)).toBeVisible();
+    await page.getByRole('checkbox', { name: VM_NAME }).check();
     await page.getByRole('checkbox', { name: /boot test/ }).uncheck();
     await page.getByLabel('Destination').selectOption('Object store (S3)');
     await vmsPage.press('Save policy');
@@ -231,14 +228,14 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await selectAction(page, 'nightly', 'Run now');
     await expect(page.getByText('1 succeeded')).toBeVisible(guestWait);
     await saveScreenshot(page, 'first-vm-backup-policy');
-    await clickLink(page, 'Repositories');
+    await clickLink(page, 'Destinations');
     await page
       .getByRole('button', { name: /^Check repository/ })
       .first()
       .click();
     await expect(page.getByText('intact')).toBeVisible(guestWait);
     await saveScreenshot(page, 'first-vm-backup-repositories');
-    await clickLink(page, 'Site recovery');
+    await clickLink(page, 'Recovery');
     await expect(page.getByRole('link', { name: 'Configure an object store' })).toBeVisible();
     await clickLink(page, 'Coverage');
     await clickLink(page, VM_NAME);

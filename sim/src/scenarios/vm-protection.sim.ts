@@ -1,4 +1,4 @@
-/** The action Protect. The simulator models neither VM backups nor the live copy of a disk, so a story covers those. */
+/** The action Protect. The simulator models neither VM backups nor the live copy of a disk. */
 import assert from 'node:assert/strict';
 import { hasCode } from '../cluster/api';
 import type { Cluster } from '../cluster/cluster';

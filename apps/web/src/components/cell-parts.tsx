@@ -7,9 +7,11 @@ import { Tooltip } from '../ui/tooltip';
 
 const ICON_BUTTON = '-my-1 inline-grid size-6 shrink-0 place-items-center rounded-full';
 
-/** Lays out its children in one line. */
+/** Lays out its children in one line, except in the cards on a phone. */
 export const CellLine = ({ children }: { readonly children: ReactNode }) => (
-  <span className="inline-flex max-w-full items-center gap-1.5 align-top sm:whitespace-nowrap">{children}</span>
+  <span className="inline-flex max-w-full items-center gap-x-1.5 align-top max-sm:flex-wrap sm:whitespace-nowrap [&>a]:-my-0.5 [&>a]:py-0.5">
+    {children}
+  </span>
 );
 
 /** A warning that is cut off at the end of the line. Hovering, focusing or tapping it shows the whole text. */
@@ -18,7 +20,7 @@ export const CellWarning = ({ text }: { readonly text: string | null | undefined
     <Tooltip text={text} opensOnClick>
       <button
         type="button"
-        className="-my-1 inline-flex min-h-6 max-w-44 min-w-0 items-center gap-1 text-xs text-warning"
+        className="-my-1 inline-flex min-h-6 max-w-44 min-w-0 items-center gap-1 text-left text-xs text-warning"
       >
         <TriangleAlert aria-hidden className="size-3.5 shrink-0" />
         <span className="truncate">{text}</span>

@@ -17,7 +17,9 @@ export const StatusLabel = ({ tone, icon, pill = false, iconless = false, childr
   const Icon = icon ?? style.icon;
   const pillClasses = pill ? `rounded-full border px-2 py-0.5 text-xs ${style.fill} ${style.edge}` : '';
   return (
-    <span className={`inline-flex items-center gap-1.5 font-medium whitespace-nowrap ${style.text} ${pillClasses}`}>
+    <span
+      className={`inline-flex items-center gap-1.5 align-top font-medium whitespace-nowrap ${style.text} ${pillClasses}`}
+    >
       {!iconless && <Icon aria-hidden className={pill ? 'size-3.5 shrink-0' : 'size-4 shrink-0'} />}
       {children}
     </span>

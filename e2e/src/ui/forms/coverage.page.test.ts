@@ -34,11 +34,10 @@ const OTHER_DRILLS: Readonly<Record<string, Readonly<Record<string, string>>>> =
   'setup-recover': { 'session/SetupRecoverForm': 'Recover site' },
   vms: {
     'vms/AddImageDialog': 'Add image',
-    'vms/BackupPolicyDialog': 'Save policy',
-    'vms/CreateBackupDialog': 'Create backup',
+    'backups/BackupPolicyDialog': 'Save policy',
+    'backups/CreateBackupDialog': 'Create backup',
     'vms/CreateVmForm': 'Create and start',
     'vms/MigrateDialog': "press('Migrate')",
-    'vms/ScheduleBackupsDialog': 'Save schedule',
   },
 };
 

@@ -144,7 +144,7 @@ export const VM_FORMS: readonly FormCase[] = [
     procedure: 'vms.rename',
   }),
   onVm('backed-up', {
-    form: 'vms/RestoreBackupDialog',
+    form: 'backups/useRestoreCopy',
     prepare: (replica) => backUp(replica, 'backed-up'),
     tab: 'backups',
     open: byButton(/^Restore backup of/),
@@ -152,7 +152,7 @@ export const VM_FORMS: readonly FormCase[] = [
     procedure: 'vmBackups.restore',
   }),
   onVm('copied', {
-    form: 'vms/CopyBackupDialog',
+    form: 'backups/CopyBackupDialog',
     prepare: async (replica) => {
       await createPool(replica, 'copies');
       await backUp(replica, 'copied');

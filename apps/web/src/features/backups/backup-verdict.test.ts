@@ -18,7 +18,7 @@ describe('getBackupVerdict', () => {
   it('does not deny the verified backups from before a restore', () => {
     const status = createBackupStatus({ newestVerifiedAgeMs: null });
     const verdict = getBackupVerdict(status, [{ state: 'verified', isFromEarlierGeneration: true }]);
-    expect(verdict.title).toBe('No verified backup since the restore');
+    expect(verdict.title).toBe('No verified cluster backup since the restore');
   });
 
   it('warns if backups are disabled on every replica', () => {
@@ -38,7 +38,7 @@ describe('getBackupVerdict', () => {
     const verdict = getBackupVerdict(
       createBackupStatus({ replicas: [DISABLED_REPLICA, DISABLED_REPLICA], newestVerifiedAgeMs: 50 * HOUR_MS }),
     );
-    expect(verdict.sentences).toContain('The latest verified backup is 2 d old.');
+    expect(verdict.sentences).toContain('The latest verified cluster backup is 2 d old.');
     expect(verdict.sentences).toContain('No host creates backups automatically.');
   });
 
@@ -52,7 +52,7 @@ describe('getBackupVerdict', () => {
     expect(recentVerdict).toMatchObject({
       kind: 'failing',
       tone: 'warning',
-      title: 'Backups are failing on r1 and r3',
+      title: 'Cluster backups are failing on r1 and r3',
     });
     expect(recentVerdict.sentences.slice(0, 2)).toEqual([
       'r1: permission denied: /var/backups/quorate',
@@ -91,7 +91,11 @@ describe('getBackupVerdict', () => {
 
   it('is critical if the latest verified backup exceeds the target age, and states the target', () => {
     const verdict = getBackupVerdict(createBackupStatus({ newestVerifiedAgeMs: 13 * HOUR_MS }));
-    expect(verdict).toMatchObject({ kind: 'stale', tone: 'critical', title: 'The latest verified backup is 13 h old' });
+    expect(verdict).toMatchObject({
+      kind: 'stale',
+      tone: 'critical',
+      title: 'The latest verified cluster backup is 13 h old',
+    });
     expect(verdict.sentences[0]).toBe('The target age in the backup policy is 12 h.');
     expect(getBackupVerdict(createBackupStatus({ newestVerifiedAgeMs: 12 * HOUR_MS })).kind).toBe('healthy');
   });

@@ -22,7 +22,7 @@ type ListedBackup = Pick<Snapshot, 'state' | 'isFromEarlierGeneration'>;
 const RESTORED_VERDICT: BackupVerdict = {
   kind: 'unverified',
   tone: 'warning',
-  title: 'No verified backup since the restore',
+  title: 'No verified cluster backup since the restore',
   sentences: [
     'The verified backups are from before the latest restore or recovery. You can restore them, but they lack all later changes. Create a backup now, or wait for the next scheduled backup.',
   ],
@@ -52,12 +52,12 @@ export const getBackupVerdict = (status: BackupStatus, backups: readonly ListedB
 const disabledVerdict = ({ newestVerifiedAgeMs, replicas }: BackupStatus, hasEarlier: boolean): BackupVerdict => ({
   kind: 'off',
   tone: 'warning',
-  title: 'Scheduled backups are disabled',
+  title: 'Scheduled cluster backups are disabled',
   sentences: [
     replicas.length < 2 ? 'The host does not create backups automatically.' : 'No host creates backups automatically.',
     newestVerifiedAgeMs === null
       ? `There is no verified backup ${hasEarlier ? 'since the restore' : 'to restore if the cluster data is lost'}.`
-      : `The latest verified backup is ${formatSpan(newestVerifiedAgeMs)} old.`,
+      : `The latest verified cluster backup is ${formatSpan(newestVerifiedAgeMs)} old.`,
   ],
 });
 
@@ -67,7 +67,7 @@ const failingVerdict = (
 ): BackupVerdict => ({
   kind: 'failing',
   tone: isStale || isUnverified ? 'critical' : 'warning',
-  title: `Backups are failing on ${formatList(failing.map(({ replica }) => replica))}`,
+  title: `Cluster backups are failing on ${formatList(failing.map(({ replica }) => replica))}`,
   sentences: [
     ...failing.map(
       ({ replica, lastFailure }) =>
@@ -76,7 +76,7 @@ const failingVerdict = (
     ...(isUnverified
       ? ['There is no verified backup of the current data.']
       : isStale
-        ? ['The latest verified backup is older than the target age in the backup policy.']
+        ? ['The latest verified cluster backup is older than the target age in the backup policy.']
         : []),
     'Failed backups are retried automatically. After you fix the cause, create a backup to test the fix.',
   ],
@@ -85,7 +85,7 @@ const failingVerdict = (
 const unverifiedVerdict = (enabled: readonly Replica[]): BackupVerdict => ({
   kind: 'unverified',
   tone: enabled.some(({ lastSuccessAt }) => lastSuccessAt !== null) ? 'warning' : 'info',
-  title: 'No verified backup yet',
+  title: 'No verified cluster backup yet',
   sentences: enabled.some(({ lastSuccessAt }) => lastSuccessAt !== null)
     ? [
         'Backups exist, but none has passed a test restore. Open a backup below and click Verify to see the result of each check.',
@@ -96,7 +96,7 @@ const unverifiedVerdict = (enabled: readonly Replica[]): BackupVerdict => ({
 const staleVerdict = ({ newestVerifiedAgeMs, targetAgeMs }: BackupStatus): BackupVerdict => ({
   kind: 'stale',
   tone: 'critical',
-  title: `The latest verified backup is ${formatSpan(newestVerifiedAgeMs ?? 0)} old`,
+  title: `The latest verified cluster backup is ${formatSpan(newestVerifiedAgeMs ?? 0)} old`,
   sentences: [
     `The target age in the backup policy is ${formatSpan(targetAgeMs ?? 0)}.`,
     'Create a backup now. If backups are created but not verified, review the failed checks below.',

@@ -49,7 +49,7 @@ export const CoverageCalendar = ({ snapshots, selectedDay, onSelect }: CoverageC
   };
   const activeDay = days[activeIndex];
   return (
-    <Panel title="Coverage" note="last 12 weeks (UTC)">
+    <Panel title="Cluster backups by day" note="last 12 weeks (UTC)">
       <p id={summaryId} className="pb-3 text-soft">
         {describeCoverage(coverage)}
       </p>

@@ -67,12 +67,13 @@ export const PolicyPanel = () => {
 const PolicySummary = ({ policy }: { readonly policy: BackupPolicy }) => {
   const hosts = useQuery(backupStatusQuery(useTRPC())).data?.status.replicas;
   const active = hosts?.find(({ enabled }) => enabled);
+  const retention = (active ?? hosts?.[0])?.retention;
   const pendingReplicas = policy.replicas.filter(({ isFollowing }) => !isFollowing).map(({ replica }) => replica);
   return (
     <div className="flex flex-col gap-3">
       <dl className="grid gap-x-6 gap-y-3 sm:grid-cols-3">
         <Fact name="Schedule">{active ? `Every ${formatSpan(active.intervalMs)}` : hosts && 'Off'}</Fact>
-        <Fact name="Retention">{active && describeRetention(active.retention)}</Fact>
+        <Fact name="Retention">{retention && describeRetention(retention)}</Fact>
         <Fact name="Set by">
           {policy.setAt === null ? (
             'The configuration of each host'

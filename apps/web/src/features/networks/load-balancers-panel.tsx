@@ -176,7 +176,7 @@ const BalancerName = ({ balancer: { metadata, status } }: { readonly balancer: L
     <CellLine>
       <button
         type="button"
-        className={`text-left ${LINK_CLASSES}`}
+        className={`-my-0.5 py-0.5 text-left ${LINK_CLASSES}`}
         onClick={() => updateQuery({ name: metadata.fullName })}
       >
         {metadata.fullName}

@@ -51,6 +51,6 @@ const HELP =
 
 const HasQuorumPanel = () => (
   <Panel title="Cluster recovery" note={<Help topic="cluster recovery" text={HELP} to="troubleshooting/lost-quorum" />}>
-    <StatusLabel tone="ok">The cluster has quorum. No recovery is needed.</StatusLabel>
+    <StatusLabel tone="ok">Not needed, the cluster has quorum</StatusLabel>
   </Panel>
 );

@@ -86,7 +86,7 @@ export const PoolsPanel = ({ name: selected }: { readonly name?: string }) => {
             label="Storage pools"
             rows={pools}
             getRowId={({ metadata }) => metadata.name}
-            columns={COLUMNS}
+            columns={selected ? [...COLUMNS, ...DETAIL_COLUMNS] : COLUMNS}
             actions={(pool) => <PoolMenu pool={pool} onAction={(action) => handleAction(pool, action)} />}
           />
         </ListState>
@@ -122,23 +122,19 @@ const COLUMNS: readonly Column<Pool>[] = [
   { header: 'State', cell: (pool) => <PoolState {...pool} /> },
   { header: 'Shared', cell: (pool) => <SharingStatus {...pool} />, sortValue: ({ spec }) => spec.shared },
   { header: 'Capacity', cell: (pool) => <PoolCapacity {...pool} /> },
-  { header: 'Path', truncate: 'normal', cell: ({ spec }) => spec.path ?? 'Data directory' },
   {
     header: 'VMs',
     align: 'right',
     cell: ({ status }) => status.vms.length,
     sortValue: ({ status }) => status.vms.length,
   },
+];
+/** The further columns on the page of one pool. */
+const DETAIL_COLUMNS: readonly Column<Pool>[] = [
+  { header: 'Path', truncate: 'wide', cell: ({ spec }) => spec.path ?? 'Data directory' },
   {
     header: 'Last scan',
-    cell: ({ status: { lastScan } }) => (
-      <CellLine>
-        {lastScan === null ? <span className="text-faint">never</span> : <RelativeTime at={lastScan.at} />}
-        {lastScan !== null && lastScan.missing > 0 && (
-          <StatusLabel tone="critical">{lastScan.missing} missing</StatusLabel>
-        )}
-      </CellLine>
-    ),
+    cell: ({ status: { lastScan } }) => (lastScan === null ? 'never' : <RelativeTime at={lastScan.at} />),
     sortValue: ({ status }) => status.lastScan?.at,
   },
 ];
@@ -203,7 +199,7 @@ const describeSlowDiskIo = (nodes: Pool['status']['nodes']): string[] => {
 };
 
 /** Names the hosts on which the pool is not ready. The help has the NFS version and the causes of slow disk I/O. */
-const PoolState = ({ metadata: { name }, status: { nodes } }: Pool) => {
+const PoolState = ({ metadata: { name }, status: { nodes, lastScan } }: Pool) => {
   const ready = nodes.filter(({ state }) => state === 'ready');
   const problems = nodes
     .filter(({ state }) => state !== 'ready')
@@ -217,6 +213,9 @@ const PoolState = ({ metadata: { name }, status: { nodes } }: Pool) => {
   return (
     <CellLine>
       {problems.length === 0 ? formatPlural(ready.length, 'host') : `${ready.length} of ${nodes.length} hosts`}
+      {lastScan !== null && lastScan.missing > 0 && (
+        <StatusLabel tone="critical">{formatPlural(lastScan.missing, 'volume')} missing</StatusLabel>
+      )}
       <CellWarning text={problems.join('. ')} />
       {notes.length > 0 && <Help topic={`pool ${name}`} text={notes.join('. ')} />}
     </CellLine>

@@ -4,7 +4,6 @@
 
 import type { StorageDisk, StorageStatus } from '@quorate/core/storage/schemas';
 import { Replace, RotateCw, Trash2, Undo2 } from 'lucide-react';
-import { Meter } from '../../components/compute-components';
 import { HostLink } from '../../components/host-link';
 import { formatBytes } from '../../lib/format';
 import { ActionMenu, type MenuAction } from '../../ui/action-menu';
@@ -54,12 +53,8 @@ const HOST_COLUMNS: readonly Column<StorageHost>[] = [
 const DISK_COLUMNS: readonly Column<HostDisk>[] = [
   {
     header: 'Disk',
-    cell: ({ id, osd }) => (
-      <>
-        <span className="font-mono wrap-anywhere">{id}</span>
-        <span className="block text-xs font-normal text-soft">OSD {osd}</span>
-      </>
-    ),
+    truncate: 'normal',
+    cell: ({ id, osd }) => `${id} (OSD ${osd})`,
     sortValue: ({ osd }) => osd,
   },
   { header: 'Host', cell: ({ host }) => host, sortValue: ({ host }) => host },
@@ -70,14 +65,9 @@ const DISK_COLUMNS: readonly Column<HostDisk>[] = [
   },
   {
     header: 'Used',
-    cell: ({ osd, usedBytes, sizeBytes }) =>
-      usedBytes === null ? (
-        <span className="text-soft">Unknown, of {formatBytes(sizeBytes)}</span>
-      ) : (
-        <Meter label={`Space used on OSD ${osd}`} used={usedBytes} total={sizeBytes}>
-          {formatBytes(usedBytes)} of {formatBytes(sizeBytes)}
-        </Meter>
-      ),
+    align: 'right',
+    cell: ({ usedBytes, sizeBytes }) =>
+      `${usedBytes === null ? 'Unknown' : formatBytes(usedBytes)} of ${formatBytes(sizeBytes)}`,
     sortValue: ({ usedBytes }) => usedBytes,
   },
   {

@@ -23,7 +23,7 @@ import { Segmented } from '../../../ui/segmented';
 import { StatusLabel } from '../../../ui/status-label';
 
 const FILTERS = [
-  { value: '', label: 'All VMs', emptyTitle: 'No VMs found' },
+  { value: '', label: 'All', emptyTitle: 'No VMs found' },
   { value: 'backup', label: 'No backup', emptyTitle: 'Every VM has a backup' },
   { value: 'verified-backup', label: 'Not verified', emptyTitle: 'Every VM has a recent verified backup' },
   { value: 'policy', label: 'No policy', emptyTitle: 'Every VM has a policy or a schedule' },

@@ -1,0 +1,101 @@
+/** Tests storage pools, images and catalogs in Chromium. */
+
+import { expect } from '@playwright/test';
+import { AppError } from '@quorate/core/errors/app-error';
+import { resetAndGoTo } from '../pages/all-pages';
+import { expectAccessibleAndResponsive } from '../pages/page-assertions';
+import { test } from './testing/simulated-fixtures';
+
+test.describe('pools and images', () => {
+  test.use({ replicaOptions: { sampleData: 'untidy' } });
+  /** Records the inputs of a procedure that has no model, and rejects them. */
+  const createRecorder = () => {
+    const inputs: unknown[] = [];
+    const record = (_: unknown, input: unknown): never => {
+      inputs.push(input);
+      throw new AppError('CONFLICT', { message: 'the request was recorded' });
+    };
+    return { inputs, record };
+  };
+
+  test('names the dead host of a pool in one line, and shows what fills a pool', async ({ page }) => {
+    await resetAndGoTo(page, '/storage');
+    const row = page.getByRole('row', { name: /^local/ });
+    await expect(row).toContainText('3 of 4 hostsNo response on host-3');
+    expect((await row.boundingBox())?.height).toBeLessThan(35);
+    await expectAccessibleAndResponsive(page, 'pools');
+    await page.getByRole('link', { name: 'local', exact: true }).click();
+    await page.getByRole('combobox', { name: 'Host' }).selectOption('host-1');
+    await expect(page.getByRole('region', { name: 'Usage' }).getByRole('listitem')).toHaveText([
+      /^host-1.*Disks.*Free/,
+    ]);
+    await expect(page.getByRole('table', { name: 'Contents' })).toContainText('VM db1');
+    await expectAccessibleAndResponsive(page, 'pool');
+  });
+
+  test('warns about a host that is not trusted, and shows why a pool was rejected', async ({ page, vmsPage }) => {
+    await resetAndGoTo(page, '/storage?new=1');
+    const dialog = page.getByRole('dialog');
+    const warning = dialog.getByText('which are not trusted: host-3');
+    await dialog.getByRole('checkbox', { name: 'host-3' }).check();
+    await expect(warning).toBeHidden();
+    await dialog.getByRole('checkbox', { name: /shared/i }).check();
+    await expect(warning).toBeVisible();
+    await dialog.getByRole('checkbox', { name: 'host-3' }).uncheck();
+    await expect(warning).toBeHidden();
+    await dialog.getByLabel('Name').fill('fast');
+    await dialog.getByLabel('Directory', { exact: true }).fill('/mnt/away/');
+    await vmsPage.press('Check and create');
+    await expect(dialog.getByRole('alert')).toContainText('/mnt/away');
+  });
+
+  test('sends the settings of a Ceph pool', { tag: '@extended' }, async ({ page, replica, vmsPage }) => {
+    const { inputs, record } = createRecorder();
+    await replica.patch('pools.create', record);
+    const ceph = { monitors: ['10.0.0.5', '10.0.0.6'], user: 'quorate', secret: `${'A'.repeat(38)}==` };
+    await resetAndGoTo(page, '/storage?new=1');
+    const dialog = page.getByRole('dialog');
+    await dialog.getByLabel('Name').fill('rbd');
+    await dialog.getByLabel('Type').selectOption('Ceph RBD');
+    await dialog.getByLabel('Ceph pool').fill('vms');
+    await dialog.getByLabel('Monitors').fill(ceph.monitors.join(', '));
+    await dialog.getByLabel('Ceph user').fill('client.quorate');
+    await dialog.getByLabel('Key').fill(ceph.secret);
+    await vmsPage.press('Check and create');
+    await expect.poll(() => inputs).toMatchObject([{ spec: { type: 'rbd', path: 'vms', ceph } }]);
+  });
+
+  test('imports an image from a URL with a SHA-512 checksum', async ({ page, replica, vmsPage }) => {
+    const { inputs, record } = createRecorder();
+    await replica.patch('images.create', record);
+    const url = 'https://images.example/Router.vmdk.xz';
+    await resetAndGoTo(page, '/images?new=1');
+    await vmsPage.press('Continue');
+    await page.getByRole('radio', { name: 'Download from a URL' }).check();
+    await page.getByRole('textbox', { name: 'URL' }).fill(url);
+    await page.getByRole('textbox', { name: 'Checksum' }).fill('A'.repeat(128));
+    await vmsPage.press('Add');
+    await expect.poll(() => inputs).toMatchObject([{ spec: { url, sha512: 'a'.repeat(128) } }]);
+  });
+
+  test('adds and deletes a catalog, and rejects invalid custom images', { tag: '@extended' }, async ({
+    page,
+    vmsPage,
+  }) => {
+    await resetAndGoTo(page, '/images');
+    await vmsPage.press('Add catalog');
+    const dialog = page.getByRole('dialog');
+    await dialog.getByLabel('Name').fill('inhouse');
+    await dialog.getByLabel('URL').fill('https://images.example/inhouse');
+    await dialog.getByLabel('Custom images').fill('[{"version": "11"}]');
+    await vmsPage.press('Save');
+    await expect(dialog.getByLabel('Custom images')).toHaveAttribute('aria-invalid', 'true');
+    await dialog.getByLabel('Custom images').clear();
+    await vmsPage.press('Save');
+    await expect(page.getByRole('row', { name: /^inhouse/ })).toContainText('Custom');
+    await expectAccessibleAndResponsive(page, 'images');
+    await vmsPage.press('Delete inhouse…');
+    await vmsPage.press('Delete catalog');
+    await expect(page.getByRole('row', { name: /^inhouse/ })).toHaveCount(0);
+  });
+});
