@@ -73,7 +73,7 @@ const createEvents = async (cluster: Cluster): Promise<void> => {
 
 /** Scrolls down one screen at a time while older events load, and returns the duration of each jump. */
 const scrollThrough = async (page: Page): Promise<readonly number[]> => {
-  const list = page.getByRole('region', { name: 'Events, scrollable' });
+  const list = page.getByRole('region', { name: 'Log, scrollable' });
   await list.waitFor();
   await page.waitForTimeout(SETTLE_MS);
   return list.evaluate(async (element, jumps) => {
@@ -90,7 +90,7 @@ const scrollThrough = async (page: Page): Promise<readonly number[]> => {
 };
 
 const typeFilters = async (page: Page): Promise<readonly number[]> => {
-  const field = page.getByRole('textbox', { name: 'Contains' });
+  const field = page.getByRole('textbox', { name: 'Search' });
   await field.click();
   await startRecording(page);
   let keys = 0;

@@ -46,7 +46,7 @@ export const createDashboardPage = (page: Page): DashboardPage => {
     tolerance: page.getByRole('region', { name: 'Failure tolerance' }).getByRole('heading'),
     replicaRow: (name) =>
       page
-        .getByRole('region', { name: 'Replicas' })
+        .getByRole('region', { name: /^(Replicas|Hosts)$/ })
         .getByRole('row', { name })
         .or(page.getByRole('list', { name: 'Replicas' }).getByRole('listitem', { name, exact: true })),
     join: (name) => page.getByRole('list', { name: 'Joins in progress' }).getByRole('listitem', { name, exact: true }),

@@ -1,4 +1,4 @@
-/** The page object that browser tests use for the Events page, which also shows the audit log. */
+/** The page object that browser tests use for the Log page. */
 import type { Locator, Page } from '@playwright/test';
 
 /** The result of measuring how fast the virtualized event list scrolls. */
@@ -15,7 +15,6 @@ export type ScrollMetrics = {
 export type EventsPage = {
   readonly events: Locator;
   readonly eventStream: Locator;
-  readonly audit: Locator;
   /** Scrolls down until the oldest event is loaded. */
   readonly scrollToEnd: () => Promise<void>;
   /** Jumps between the upper and lower half of the list 120 times, and measures each jump. */
@@ -23,11 +22,10 @@ export type EventsPage = {
 };
 
 export const createEventsPage = (page: Page): EventsPage => {
-  const scrollArea = page.getByRole('region', { name: 'Events, scrollable' });
+  const scrollArea = page.getByRole('region', { name: 'Log, scrollable' });
   return {
-    events: page.getByRole('list', { name: 'Events', exact: true }),
+    events: page.getByRole('list', { name: 'Log', exact: true }),
     eventStream: page.getByRole('status', { name: 'Event stream' }),
-    audit: page.getByRole('list', { name: 'Audit log' }),
     scrollToEnd: async () => {
       await scrollArea.evaluate(async (element) => {
         const deadline = Date.now() + 120_000;

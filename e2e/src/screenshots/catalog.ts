@@ -87,7 +87,7 @@ export const SCREENSHOTS: readonly Screenshot[] = [
   { name: 'key-value-store', path: '/keys', height: SHORT },
   { name: 'files', path: '/files', height: SHORT },
   { name: 'command-palette', path: '/vms', prepare: searchInPalette },
-  { name: 'settings', path: '/settings?search=node.' },
+  { name: 'settings', path: '/settings' },
   { name: 'replicas', path: '/control-plane' },
   { name: 'replica-details', path: ({ memberId }) => `/control-plane?id=${memberId}`, height: TALL },
   { name: 'drain-replica', path: ({ memberId }) => `/control-plane?do=drain&of=${memberId}` },
@@ -100,7 +100,7 @@ export const SCREENSHOTS: readonly Screenshot[] = [
   { name: 'certificates', path: '/certificates' },
   { name: 'rotate-ca', path: '/certificates', prepare: clickButton(/^Rotate CA/) },
   { name: 'recovery-kit', path: '/recovery?kit=new' },
-  { name: 'access-control', path: '/access', height: SHORT },
+  { name: 'access-control', path: '/access' },
   { name: 'events', path: '/events' },
   { name: 'diagnostics', path: '/control-plane?show=diagnostics' },
   { name: 'projects', path: '/projects', height: SHORT },
@@ -124,7 +124,7 @@ export const SCREENSHOTS: readonly Screenshot[] = [
   { name: 'pool', path: '/storage?name=shared', height: SHORT },
   { name: 'create-vm', path: '/vms', prepare: fillInNewVm },
   { name: 'vms', path: '/vms' },
-  { name: 'overview', path: '/', height: 1_100 },
+  { name: 'overview', path: '/' },
   // This screenshot must be last, because it kills two replicas.
   { name: 'quorum-recovery', path: '/recovery', prepare: loseQuorum },
 ];

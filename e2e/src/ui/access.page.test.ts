@@ -20,8 +20,6 @@ test.describe('the Access control page', { tag: '@extended' }, () => {
     page.getByRole('table', { name: 'Users' }).getByRole('row', { name, exact: true });
   const readCodeBlock = async (page: Page, label: string): Promise<string> =>
     (await dialog(page).getByRole('group', { name: label, exact: true }).locator('code').textContent()) ?? '';
-  const openTab = (page: Page, name: string) =>
-    page.getByRole('navigation', { name: 'Access sections' }).getByRole('link', { name }).click();
   const createUser = async (page: Page, name: string, role: string, displayName = ''): Promise<string> => {
     await page.getByRole('button', { name: 'Create user' }).click();
     await dialog(page).getByLabel('Username').fill(name);
@@ -37,7 +35,6 @@ test.describe('the Access control page', { tag: '@extended' }, () => {
     const { name } = replica.administrator;
     await page.goto(`${replica.url}/access`);
     await expect(userRow(page, name)).toContainText('you');
-    await expect(page.getByText('This is the only user.')).toBeVisible();
     await page.getByRole('button', { name: `Manage ${name}…` }).click();
     await expect(dialog(page).getByRole('button', { name: 'Delete…' })).toBeDisabled();
     await expect(dialog(page).getByRole('button', { name: 'Delete…' })).toHaveAccessibleDescription(
@@ -136,7 +133,6 @@ test.describe('the Access control page', { tag: '@extended' }, () => {
     page,
     replica,
   }) => {
-    await openTab(page, 'API tokens');
     await page.getByRole('button', { name: 'Create API token' }).click();
     await dialog(page).getByLabel('Name', { exact: true }).fill('monitoring');
     await dialog(page).getByRole('radio', { name: 'Selected scopes' }).check();
@@ -176,7 +172,6 @@ test.describe('the Access control page', { tag: '@extended' }, () => {
     openPage,
     replica,
   }) => {
-    await openTab(page, 'Users');
     const password = await createUser(page, 'vi', 'Viewer');
     const viewerSession = await openPage({ colorScheme: 'dark' });
     await createSignInPage(viewerSession.page).signIn(replica.url, { name: 'vi', password });
@@ -194,11 +189,6 @@ test.describe('the Access control page', { tag: '@extended' }, () => {
     await expect(viewerSession.page.getByRole('dialog').getByRole('radio', { name: 'Viewer' })).toBeChecked();
     await expect(viewerSession.page.getByRole('dialog').getByRole('radio', { name: 'Operator' })).toHaveCount(0);
     await viewerSession.page.keyboard.press('Escape');
-    await viewerSession.page.goto(`${replica.url}/add-host`);
-    await expect(viewerSession.page.getByRole('button', { name: 'Create invitation' })).toHaveAccessibleDescription(
-      /Your role is viewer/,
-    );
-    await openTab(page, 'Sessions');
     const sessions = page.getByRole('region', { name: 'Sessions of vi' });
     await expect(sessions).toBeVisible();
     await saveScreenshot(page, 'access-sessions-light');

@@ -12,12 +12,12 @@ import { test } from './testing/drill-fixtures';
 
 test.use({ clusterOptions: { name: 'downloads', count: 1, block: 231 } });
 
-test('the Downloads page provides a CLI that signs in, and a client package that loads', async ({ page, cluster }) => {
+test('the Settings page provides a CLI that signs in, and a client package that loads', async ({ page, cluster }) => {
   const replica = await cluster.bootstrap();
   const password = readPassword(replica);
   await createSignInPage(page).signIn(replica.publicUrl, { name: ADMINISTRATOR, password });
   await page.getByRole('button', { name: 'Account:' }).waitFor();
-  await goTo(page, '/downloads');
+  await goTo(page, '/settings');
   const home = mkdtempSync(path.join(tmpdir(), 'quorate-downloads-'));
   const env = {
     NODE_ENV: 'test',
@@ -27,9 +27,9 @@ test('the Downloads page provides a CLI that signs in, and a client package that
   const runShell = async (script: string, stdin?: string) =>
     expectSuccess(script, await runCommand(['sh', '-c', `cd && ${script}`], { env, stdin })).stdout;
   try {
-    for (const name of ['quorate', 'quorate-client.tgz']) {
+    for (const [name, label] of Object.entries({ quorate: 'CLI', 'quorate-client.tgz': 'TypeScript client' })) {
       const download = page.waitForEvent('download');
-      await page.getByRole('link', { name: `Download ${name}`, exact: true }).click();
+      await page.getByRole('link', { name: `Download ${label}`, exact: true }).click();
       await (await download).saveAs(path.join(home, name));
     }
     const login = await page.getByRole('group', { name: 'Sign in' }).locator('code').textContent();

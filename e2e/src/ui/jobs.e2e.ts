@@ -53,15 +53,12 @@ test.describe('the Jobs page', () => {
     await page.emulateMedia({ colorScheme: 'light' });
   };
 
-  test('explains how to create the first job', async ({ page, cluster }) => {
+  test('shows an empty list on a new cluster', async ({ page, cluster }) => {
     const replica = await cluster.bootstrap();
     await createDashboardPage(page).open(replica.publicUrl, cluster.adminToken());
     await expect(createDashboardPage(page).streamStatus).toContainText('Live');
-    await openPageByShortcut(page, 'w', 'Jobs');
+    await openPageByShortcut(page, 'j', 'Jobs');
     await expect(page.getByText('No jobs yet')).toBeVisible();
-    await expect(page.getByRole('group', { name: 'REST API example' })).toContainText(
-      `curl -X POST ${replica.publicUrl}/v1/jobs`,
-    );
     await checkBothThemes(page, 'empty');
   });
 
@@ -157,7 +154,6 @@ test.describe('the Jobs page', () => {
     await jobs.enqueue({ ...shellJob('true'), queue: PAUSED_QUEUE });
     await expect(jobs.drawer).toContainText('Succeeded', uiWait);
     await jobs.close();
-    await page.getByRole('link', { name: 'Queues' }).click();
     const queue = page.getByRole('list', { name: 'Queues' }).getByRole('listitem', { name: PAUSED_QUEUE });
     await queue.getByRole('button', { name: 'Pause' }).click();
     await expect(jobs.confirmation).toContainText('Workers will not start jobs from this queue');
@@ -237,12 +233,10 @@ test.describe('the Jobs page', () => {
     await expect(page.getByRole('status', { name: 'Job list status' })).toContainText('Live');
   });
 
-  test('shows a job summary on the Overview page', async ({ page, jobs, problems }) => {
-    await jobs.goTo('/');
-    const summary = page.getByRole('region', { name: 'Job summary' });
-    await expect(summary.getByRole('link', { name: /^Failed \(24 h\)/ })).toContainText('1', uiWait);
-    await saveScreenshot(page, 'jobs-glance-light');
-    await summary.getByRole('link', { name: /^Failed \(24 h\)/ }).click();
+  test('filters the jobs by their counts', async ({ page, jobs, problems }) => {
+    await jobs.goTo('/jobs');
+    await expect(jobs.tile('Failed')).toContainText('1', uiWait);
+    await jobs.tile('Failed').click();
     await expect(jobs.row('http.request')).toBeVisible(uiWait);
     // Two HTTP errors are expected: the rejected payload, and a refetch of the job that was being deleted.
     expect(problems.filter((text) => !/status of 40[04]/.test(text))).toEqual([]);

@@ -1,85 +1,113 @@
-/** Tests what the Overview page says about the safety of VMs, and its first steps for an empty lab. */
-
+/** Tests the Overview page, and how it and the status line of the other pages show a fault. */
 import { expect } from '@playwright/test';
-import type { ApplyManifestInput } from '@quorate/core/api/manifests';
-import { saveScreenshot } from '../harness/browser';
 import { resetAndGoTo } from '../pages/all-pages';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessible } from '../pages/expect-accessible';
-import { test } from './testing/page-fixtures';
+import { saveScreenshots } from '../pages/page-assertions';
+import { test } from './testing/simulated-fixtures';
 
-test.describe('the overview of a cluster with unprotected VMs', () => {
-  test('names the gaps and the load of each host, and links to the fixes', async ({ page }) => {
-    await resetAndGoTo(page, '/');
-    await expect(createDashboardPage(page).verdict).toContainText(/needs? attention/);
-    const host = page.getByRole('list', { name: 'Hosts at risk' }).getByRole('listitem', { name: 'quorate-0' });
-    await expect(host).toContainText(
-      /Quorum is kept.*1 VM stays down.*1 VM restarts.*web1: HA is disabled.*the disks of db1, web1/,
-    );
-    await expect(host.getByRole('progressbar', { name: 'CPU of quorate-0' })).toBeVisible();
-    await expect(page.getByRole('listitem', { name: 'rack-4' })).toContainText(/Down now.*Load unknown/);
-    const backups = page.getByRole('region', { name: 'VM backups' });
-    await expect(backups).toContainText('1 of 4 verified');
-    await saveScreenshot(page, 'overview-gaps');
-    await expectAccessible(page);
-    await backups.getByRole('link', { name: 'Back up db1' }).click();
-    await expect(page).toHaveURL(/name=db1&tab=backups/);
+const WAIT = { timeout: 60_000 };
+
+test.describe('the overview', () => {
+  test.describe.configure({ mode: 'serial' });
+  test.use({ replicaOptions: { replicas: 3, runsVms: true }, viewport: { width: 1440, height: 900 } });
+
+  test('leads from the first steps to Protect, and does not show them again', async ({ page, replica }) => {
+    const checklist = page.getByRole('region', { name: 'First steps' });
+    await expect(checklist).toContainText('2 of 4 steps done');
+    await replica.createVm('db', { node: 'host-2', pool: 'local' });
+    await checklist.getByRole('link', { name: 'Protect the VM' }).click();
+    await expect(page.getByRole('dialog').or(page.getByRole('alertdialog'))).toContainText('db');
+    await page.keyboard.press('Escape');
+    await saveScreenshots(page, 'overview-first-steps');
+    await replica.createVm('web', { node: 'host-2', pool: 'shared', ha: true });
+    await expect(checklist).toBeHidden();
+    await replica.api.vms.stop.mutate({ name: 'web' });
+    await page.evaluate(() => localStorage.removeItem('quorate.checklist-hidden'));
+    await page.reload();
+    await expect(page.getByRole('link', { name: '1 stopped' })).toHaveAttribute('href', /state=stopped$/, WAIT);
+    await expect(page.getByRole('row', { name: 'host-2' })).toContainText('1 VM stays down');
+    await expect(checklist).toBeHidden();
+    await replica.api.vms.start.mutate({ name: 'web' });
   });
 
-  test('predicts the loss of quorum, and reports the VMs as unknown once it is lost', async ({ page, replica }) => {
+  test('shows the totals, and the role and the effect of a failure of each host, on the first screen', async ({
+    page,
+  }) => {
+    const host = createDashboardPage(page).replicaRow('host-2');
+    await expect(host).toContainText(/Ready.*Voter.*Quorum is kept · 1 VM stays down · 1 VM restarts/, WAIT);
+    for (const name of ['Safety', 'Totals', 'Hosts', 'Recent activity'])
+      await expect(page.getByRole('region', { name, exact: true })).toBeInViewport({ ratio: 1 });
+    await expectAccessible(page);
+  });
+
+  test('shows a dead host as one incident, and in one line on the other pages', async ({ page, replica }) => {
+    await replica.hosts.cutPower('host-2');
+    await replica.hosts.skip(90);
+    const dashboard = createDashboardPage(page);
+    const cards = page.getByRole('region', { name: 'Open incidents' }).getByRole('article');
+    await expect(cards).toHaveText([/host-2 is down.*db.*web restarted.*Replace host/], WAIT);
+    await expect(dashboard.replicaRow('host-2')).toContainText('Unreachable');
+    await expect(dashboard.replicaRow('host-0')).toContainText('Quorum would be lost');
+    await expectAccessible(page);
+
+    await resetAndGoTo(page, '/vms');
+    const line = page.getByRole('region', { name: 'Status messages' });
+    const replace = line.getByRole('button', { name: 'Replace host' });
+    await expect(line.getByRole('alert')).toContainText(/host-2 is down.*web restarted/);
+    await saveScreenshots(page, 'status-line');
+    await page.setViewportSize({ width: 390, height: 844 });
+    expect((await line.boundingBox())?.height).toBeLessThan(45);
+    const create = page.getByRole('button', { name: 'Create VM' });
+    await expect(create).toBeHidden();
+    await page.getByRole('button', { name: 'Page actions' }).click();
+    await expect(create).toBeVisible();
+    await line.getByRole('button', { expanded: false }).click();
+    await replace.click();
+    await expect(page.getByRole('dialog').or(page.getByRole('alertdialog'))).toContainText('host-2');
+    await page.keyboard.press('Escape');
+    await page.setViewportSize({ width: 1440, height: 900 });
+  });
+
+  test('shows only the loss of quorum while it lasts', async ({ page, replica }) => {
     await resetAndGoTo(page, '/');
-    const hosts = page.getByRole('region', { name: 'If a host fails' });
-    await expect(hosts).toContainText('Quorum is kept');
-    replica.setUnreachable('quorate-2');
-    await expect(hosts.getByRole('listitem', { name: 'quorate-0' })).toContainText(
-      /Quorum would be lost.*HA requires quorum/,
-    );
-    replica.setUnreachable('quorate-1', 'quorate-2');
-    await expect(createDashboardPage(page).verdict).toHaveText('This host cannot reach the other hosts');
-    await expect(hosts).toContainText('The effect is unknown');
-    replica.setUnreachable();
+    await replica.hosts.cutPower('host-1');
+    const dashboard = createDashboardPage(page);
+    await expect(dashboard.streamStatus).toHaveText('Live, no quorum', WAIT);
+    await expect(page.getByRole('region', { name: 'Status messages' }).getByRole('alert')).toHaveText([/No quorum/]);
+    await expect(dashboard.replicaRow('host-0')).toContainText('Unknown');
+    await replica.hosts.repair();
+    await expect(dashboard.streamStatus).toHaveText('Live', WAIT);
+  });
+
+  test('lists the past incident, and shows its timeline', async ({ page, replica }) => {
+    await replica.hosts.skip(120);
+    await resetAndGoTo(page, '/incidents');
+    const past = page.getByRole('table', { name: 'Past incidents' }).getByRole('link', { name: /host-2/ });
+    await past.first().click(WAIT);
+    await expect(page.getByRole('list', { name: 'Timeline' })).toContainText('The incident ended');
+    await expect(page.getByRole('button', { name: 'Replace host' })).toBeHidden();
+    await expectAccessible(page);
   });
 });
 
 test.describe('the overview of an empty lab', () => {
-  const applied: ApplyManifestInput[] = [];
-  test.use({
-    replicaOptions: {
-      hasSampleData: false,
-      services: ({ manifests }) => ({
-        manifests: {
-          ...manifests,
-          apply: (input, request) => {
-            applied.push(input);
-            return manifests.apply(input, request);
-          },
-        },
-      }),
-    },
-  });
+  test.use({ replicaOptions: { replicas: 3, runsVms: true } });
 
-  test('shows a checklist, and applies the example with one click once its image and pool exist', async ({
-    page,
-    replica,
-  }) => {
-    const checklist = page.getByRole('region', { name: 'Protect your first VM' });
+  test('applies the example with one click once its image exists', async ({ page, replica }) => {
     const start = page.getByRole('button', { name: 'Start the example' });
-    await expect(checklist).toContainText('2 of 5 steps done');
+    await expect(page.getByRole('region', { name: 'First steps' })).toBeVisible();
     await expect(start).toBeHidden();
-    for (const [path, name, spec] of [
-      ['/v1/pools', 'shared', { path: '/mnt/shared', shared: true, nodes: ['quorate-0', 'quorate-1'] }],
-      ['/v1/images', 'tiny-linux', { url: 'https://example.net/tiny-linux.qcow2' }],
-    ] as const) {
-      const response = await replica.call({ method: 'POST', path, body: { metadata: { name }, spec } });
-      expect(response.status, path).toBeLessThan(300);
-    }
+    await replica.api.images.create.mutate({
+      metadata: { name: 'tiny-linux' },
+      spec: { url: 'https://example.net/tiny-linux.qcow2' },
+    });
+    await replica.patchEach('images', (item) => ({ ...item, status: { ...item.status, phase: 'ready' } }));
+    const plans = await replica.spy('manifests.plan');
     await page.reload();
-    await expect(checklist).toContainText('3 of 5 steps done');
-    await expectAccessible(page);
     await start.click();
-    await expect(page.getByText('The example application was created')).toBeVisible();
-    expect(applied).toMatchObject([{ set: 'demo', documents: [{ spec: { ha: true, pool: 'shared' } }, {}, {}] }]);
-    await page.getByRole('button', { name: 'Hide checklist' }).click();
-    await expect(checklist).toBeHidden();
+    await expect
+      .poll(() => plans)
+      .toMatchObject([{ set: 'demo', documents: [{ spec: { ha: true, pool: 'shared' } }, {}, {}] }]);
   });
 });

@@ -1,4 +1,4 @@
-/** Tests the project switcher, the Projects page and the view of a member against a fake replica. */
+/** Tests the project switcher, the Projects page and the view of a member. */
 
 import { expect, type Page } from '@playwright/test';
 import { saveScreenshot } from '../harness/browser';
@@ -6,15 +6,17 @@ import { openAction, selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessible } from '../pages/expect-accessible';
 import { createVmsPage } from '../pages/vms-page';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
 
 test.describe('projects', { tag: '@extended' }, () => {
   test.describe.configure({ mode: 'serial' });
+  test.use({ replicaOptions: { runsVms: true } });
   const press = (page: Page, name: string) => createVmsPage(page).press(name);
   const field = (page: Page, label: string) => page.getByRole('dialog').getByLabel(label, { exact: true });
   const switcher = (page: Page) => page.getByLabel('Current project');
 
-  test('shows the switcher only after a project has been created, and validates the form', async ({ page }) => {
+  test('shows the switcher only after a project has been created, and validates the form', async ({ page, replica }) => {
+    await replica.createVm('web1');
     await resetAndGoTo(page, '/projects');
     await expect(page.getByRole('rowheader', { name: 'default' })).toBeVisible();
     await expect(switcher(page)).toHaveCount(0);
@@ -69,7 +71,7 @@ test.describe('projects', { tag: '@extended' }, () => {
     for (const [path, procedure] of [
       ['/events', 'events.list'],
       ['/jobs', 'jobs.list'],
-      ['/hosts?name=quorate-0&tab=vms', 'vms.list'],
+      ['/hosts?name=host-0&tab=vms', 'vms.list'],
     ] as const) {
       const listed = page.waitForRequest(
         (request) => request.url().includes(procedure) && request.headers()['quorate-project'] === 'shop',
@@ -79,7 +81,7 @@ test.describe('projects', { tag: '@extended' }, () => {
       await expect(mark).toHaveCount(0);
     }
     const audited = page.waitForRequest(/audit\.list.*shop/);
-    await resetAndGoTo(page, '/events?tab=audit');
+    await resetAndGoTo(page, '/events?only=requests');
     await audited;
     await resetAndGoTo(page, '/hosts');
     await expect(mark).toBeVisible();
@@ -105,10 +107,8 @@ test.describe('projects', { tag: '@extended' }, () => {
       'Images',
       'Networks',
       'Backups',
-      'Tasks',
       'Activity',
-      'API tokens',
-      'Downloads',
+      'API access',
     ]);
     await expect(member.getByRole('button', { name: 'Create VM' })).toBeDisabled();
     await expectAccessible(member);

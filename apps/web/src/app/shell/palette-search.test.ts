@@ -35,7 +35,7 @@ describe('searchItems', () => {
 it.each([
   ['wiki cons', 'wiki', ['Console']],
   ['reboot wiki', 'wiki', ['Reboot…']],
-  ['wiki st', 'wiki', ['Start…', 'Shut down…']],
+  ['wiki s', 'wiki', ['Shut down…', 'Snapshots']],
   ['console', 'console', []],
   ['mail server', 'mail server', []],
 ])('splits "%s" into a VM and its actions', (text, search, labels) => {

@@ -36,8 +36,7 @@ export const searchItems = <Item extends PaletteItem>(items: readonly Item[], te
 /** `query` is added to the URL of the VM's page, where `do` opens a confirmation and never makes a change. */
 const VM_ACTIONS = [
   { words: ['console'], label: 'Console', query: 'tab=console' },
-  { words: ['start'], label: 'Start…', query: 'do=start' },
-  { words: ['stop', 'shutdown', 'shut down'], label: 'Shut down…', query: 'do=stop' },
+  { words: ['stop', 'shutdown', 'shut down'], label: 'Shut down…', query: 'do=shutdown' },
   { words: ['reboot', 'restart'], label: 'Reboot…', query: 'do=reboot' },
   { words: ['migrate'], label: 'Migrate…', query: 'do=migrate' },
   { words: ['hardware'], label: 'Hardware', query: 'tab=hardware' },

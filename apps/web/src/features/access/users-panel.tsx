@@ -10,7 +10,6 @@ import type { PageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { useSessionState } from '../../lib/session/session-context';
-import { NARROW_SCREEN, useMediaQuery } from '../../lib/use-media-query';
 import { useQueryFlag, useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
@@ -19,7 +18,7 @@ import { userQuery, usersQuery } from './access-queries';
 import { CreateUserDialog } from './create-user-dialog';
 import { UserDrawer } from './user-drawer';
 import { getLastAdminReason } from './user-edit';
-import { UserCards, UserTable } from './users-list';
+import { UserTable } from './users-list';
 
 type UsersPanelProps = Pick<PageContext, 'disabledReasonFor' | 'currentUser'>;
 
@@ -52,7 +51,6 @@ const AllUsers = ({ disabledReasonFor }: UsersPanelProps) => {
   const selectedId = useSearchParams().get('user');
   const [, setQuery] = useQueryParams();
   const [isCreating, setIsCreating] = useQueryFlag('new');
-  const List = useMediaQuery(NARROW_SCREEN) ? UserCards : UserTable;
   const users = query.data?.pages.flatMap((page) => page.users) ?? [];
   const listedUser = users.find(({ id }) => id === selectedId);
   const isUnlisted = selectedId !== null && listedUser === undefined && !query.isPending;
@@ -85,7 +83,7 @@ const AllUsers = ({ disabledReasonFor }: UsersPanelProps) => {
         empty={<NothingFound search={search} />}
         loadMoreLabel="Show more users"
       >
-        <List users={users} isPartial={query.hasNextPage} selfId={selfId} onOpen={({ id }) => setQuery({ user: id })} />
+        <UserTable users={users} isPartial={query.hasNextPage} selfId={selfId} onOpen={({ id }) => setQuery({ user: id })} />
       </ListState>
       {isCreating && <CreateUserDialog disabledReason={disabledReason} onClose={() => setIsCreating(false)} />}
       {selectedUser && (

@@ -70,10 +70,7 @@ export const AlertsPage = () => {
               <NothingFound search={search} />
             ) : (
               <Empty icon={BellOff} title="No alert channels">
-                <p className="max-w-prose">
-                  Create a webhook, Slack, ntfy or email channel to be notified when an incident opens, gets worse or
-                  ends. Notifications are sent even if the cluster has lost quorum.
-                </p>
+<p>Without a channel, no one is notified of an incident.</p>
               </Empty>
             )
           }

@@ -36,7 +36,7 @@ export const CaPanel = ({ cas, fingerprint, isRotating, nowMs }: CaPanelProps) =
           <div key={ca.fingerprint} className="grid grid-cols-1 gap-4 xl:grid-cols-[minmax(0,1fr)_minmax(0,1.4fr)]">
             <div className="flex flex-col gap-3">
               <p className="flex flex-wrap items-baseline gap-x-3">
-                <span className="text-2xl font-semibold tracking-tight tabular-nums">
+                <span className="text-lg font-semibold tracking-tight tabular-nums">
                   {remainingMs > 0
                     ? `Expires in ${formatRemainingTime(remainingMs)}`
                     : capitalize(formatRemainingTime(remainingMs))}
@@ -45,7 +45,7 @@ export const CaPanel = ({ cas, fingerprint, isRotating, nowMs }: CaPanelProps) =
                   {remainingMs <= 0 ? 'Expired' : getExpiryTone(ca, remainingMs) === 'ok' ? 'Valid' : 'Expiring soon'}
                 </StatusLabel>
               </p>
-              <p className="max-w-prose text-soft">{getExpiryAdvice(ca, remainingMs)}</p>
+              {getExpiryTone(ca, remainingMs) !== 'ok' && (<p className="max-w-prose text-soft">{getExpiryAdvice(ca, remainingMs)}</p>)}
             </div>
             <div className="flex min-w-0 flex-col gap-3">
               <CopyBlock

@@ -10,7 +10,7 @@ import { formatRemainingTime, getExpiryTone } from './describe-expiry';
 export const Countdown = ({ certificate, nowMs }: { readonly certificate: Certificate; readonly nowMs: number }) => {
   const remainingMs = Date.parse(certificate.notAfter) - nowMs;
   return (
-    <span className="flex flex-col">
+    <span className="flex flex-wrap items-center gap-x-2">
       <StatusLabel tone={getExpiryTone(certificate, remainingMs)}>{formatRemainingTime(remainingMs)}</StatusLabel>
       <span className="text-xs text-faint">
         <TimeText at={certificate.notAfter} />
@@ -30,7 +30,7 @@ export const FingerprintText = ({
   readonly certificate: Certificate;
   readonly certificateName: string;
 }) => (
-  <span className="inline-flex items-center gap-1 whitespace-nowrap">
+  <span className="-my-1 inline-flex items-center gap-1 align-middle whitespace-nowrap">
     <span className="font-mono text-xs" title={certificate.fingerprint}>
       {certificate.fingerprint.replace('sha256:', '').slice(0, 12)}…
     </span>

@@ -6,6 +6,7 @@ import { Suspense } from 'react';
 import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
+import { TextWithTimes } from '../../components/text-with-times';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { formatList, formatPlural } from '../../lib/format';
@@ -20,7 +21,7 @@ import { getExpiryTone, listDistinctCas, sortByExpiry } from './describe-expiry'
 import { lazyAcmePanel, lazyRotationPanel, lazyUploadPanel } from './lazy-panels';
 
 /**
- * The Certificates page. Shows the cluster CA, the ACME or uploaded certificate, the recovery kit, the CA and key
+ * The Certificates page. Shows the cluster CA, the ACME or uploaded certificate, the CA and key
  * rotations, and the time until each replica's certificates expire.
  */
 export const CertificatesPage = () => {
@@ -70,12 +71,12 @@ export const CertificatesPage = () => {
           >
             <p>{healthCheck.impact}</p>
             <p className="text-soft">{healthCheck.evidence}</p>
-            <p>{healthCheck.remedy}</p>
+            <p><TextWithTimes text={healthCheck.remedy} /></p>
           </Notice>
         ))}
       {unresponsiveReplicas.length > 0 && (
         <Notice tone="warning" role="status" title={`${formatList(unresponsiveReplicas)} did not respond`}>
-          <p>The list below includes only the hosts that responded. The dashboard retries every minute.</p>
+          <p>The list below includes only the hosts that responded.</p>
         </Notice>
       )}
       <CaPanel

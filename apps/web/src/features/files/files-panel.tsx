@@ -137,12 +137,7 @@ export const FilesPanel = () => {
         subject="The files"
         isEmpty={files.length === 0}
         empty={
-          <Empty icon={File} title={search === '' ? 'No files' : `No files match “${search}”`}>
-            <p className="max-w-prose">
-              Upload a file here or with <code className="font-mono text-xs">quorate file put</code>. Every host stores
-              a copy and serves it for download.
-            </p>
-          </Empty>
+          <Empty icon={File} title={search === '' ? 'No files' : `No files match “${search}”`} />
         }
       >
         <DataTable

@@ -10,6 +10,7 @@ import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { useIsMember } from '../../lib/project-context';
+import { replaceCommands } from '../../lib/replace-commands';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { ProgressBar } from '../../ui/progress-bar';
@@ -70,7 +71,7 @@ export const JobDetails = ({ job, isQueuePaused, disabledReason, onMessage, onDe
       )}
       {job.error?.hint && job.phase !== 'succeeded' && (
         <Section title="Suggested fix">
-          <p className="wrap-anywhere whitespace-pre-wrap">{job.error.hint}</p>
+          <p className="wrap-anywhere whitespace-pre-wrap">{replaceCommands(job.error.hint)}</p>
         </Section>
       )}
       <Section title="Attempts">

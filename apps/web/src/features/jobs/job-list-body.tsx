@@ -7,7 +7,7 @@ import { SearchHalted } from '../../components/infinite-scroll';
 import { formatCount } from '../../lib/format';
 import { getHomeUrl } from '../../lib/navigate';
 import { Button } from '../../ui/button';
-import { CopyBlock } from '../../ui/copy-block';
+import { DocumentLink } from '../../components/document-link';
 import { Empty } from '../../ui/empty';
 import { Skeleton } from '../../ui/skeleton';
 import { VirtualList } from '../../ui/virtual-list';
@@ -33,7 +33,7 @@ export const JobListBody = ({
   if (jobs.length === 0 && !query.hasNextPage) {
     if (query.isError) return null;
     if (!hasJobFilter(filter) && (counts === null || countAllJobs(counts) === 0))
-      return <FirstJob origin={getHomeUrl()} />;
+      return <FirstJob />;
     return <NoMatchingJobs isFiltered={hasJobFilter(filter)} onShowAll={() => list.changeFilter(NO_JOB_FILTER)} />;
   }
   return (
@@ -86,40 +86,10 @@ const NoMatchingJobs = ({
   </div>
 );
 
-/**
- * The empty state of a cluster without jobs. It explains what a job is and shows how to create one with the CLI or the
- * REST API.
- */
-const FirstJob = ({
-  origin,
-}: {
-  /** The origin of the replica that serves the dashboard. */ readonly origin: string;
-}) => (
-  <div className="flex flex-col gap-4 p-4">
+const FirstJob = () => (
+  <div className="p-4">
     <Empty icon={Inbox} title="No jobs yet">
-      <p className="max-w-prose">
-        A job is a background task, such as a webhook call, a command or a task for an external worker. Each job is
-        replicated to a majority of the voters before it is accepted. It runs on any available host and fails over if
-        that host goes down.
-      </p>
+      <DocumentLink to="guides/jobs">Run background jobs</DocumentLink>
     </Empty>
-    <div className="grid grid-cols-1 gap-4 xl:grid-cols-2">
-      <CopyBlock label="CLI example" hint="run on a host; no token required" text={cliCommand} />
-      <CopyBlock
-        label="REST API example"
-        hint="requires an API token with the operator role"
-        text={curlCommand(origin)}
-      />
-    </div>
   </div>
 );
-
-const cliCommand = `quorate job enqueue http.request --payload '{"url":"https://example.org/hook"}'`;
-
-const curlCommand = (origin: string): string =>
-  [
-    `curl -X POST ${origin}/v1/jobs`,
-    `-H 'authorization: Bearer qrt_…'`,
-    `-H 'content-type: application/json'`,
-    `-d '{"kind":"http.request","payload":{"url":"https://example.org/hook"}}'`,
-  ].join(' \\\n  ');

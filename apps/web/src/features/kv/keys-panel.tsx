@@ -102,7 +102,7 @@ export const KeysPanel = () => {
               : `The values may be up to ${formatSpan(firstPage.maxAgeMs)} out of date.`}
           </Notice>
         )}
-        <search aria-label="Search keys" className="grid grid-cols-2 gap-3">
+        <search aria-label="Search keys" className="grid grid-cols-2 items-end gap-3">
           <FilterField
             label="Key prefix"
             placeholder="db/"
@@ -121,12 +121,7 @@ export const KeysPanel = () => {
           search !== '' ? (
             <NothingFound search={search} />
           ) : (
-            <Empty icon={Braces} title={prefix === '' ? 'No keys' : `No keys start with ${prefix}`}>
-              <p className="max-w-prose">
-                Create a key here or with <code className="font-mono text-xs">quorate kv put</code>. Clients can read
-                keys from any host and watch them for changes.
-              </p>
-            </Empty>
+            <Empty icon={Braces} title={prefix === '' ? 'No keys' : `No keys start with ${prefix}`} />
           )
         }
       >

@@ -88,12 +88,7 @@ export const SchedulesPanel = () => {
             search !== '' ? (
               <NothingFound search={search} />
             ) : (
-              <Empty icon={CalendarClock} title="No schedules yet">
-                <p className="max-w-prose">
-                  A schedule creates recurring jobs from a cron expression or at a fixed interval. Exactly one job is
-                  created at each scheduled time, even if a host is down.
-                </p>
-              </Empty>
+              <Empty icon={CalendarClock} title="No schedules yet" />
             )
           }
         >

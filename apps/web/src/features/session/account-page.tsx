@@ -98,11 +98,6 @@ const TwoFactorPanel = ({ user, disabledReason }: TwoFactorPanelProps) => {
       }
     >
       <div className="flex flex-col items-start gap-4">
-        <p className="max-w-prose text-soft">
-          {user.hasTwoFactor
-            ? 'Signing in requires a six-digit code from your authenticator app. If you lose the app, use one of your single-use recovery codes.'
-            : 'Two-factor authentication (2FA) protects your account if your password is stolen. Signing in then also requires a six-digit TOTP code from an authenticator app.'}
-        </p>
         <div className="flex flex-wrap gap-2">
           {user.hasTwoFactor ? (
             <>

@@ -55,10 +55,6 @@ export const PasskeysPanel = ({
       flush
     >
       <div className="flex max-w-prose flex-col gap-2 p-4 text-soft">
-        <p>
-          A passkey lets you sign in without a password. If two-factor authentication is enabled, you can also use a
-          passkey instead of the six-digit code.
-        </p>
         <p className={unavailableReason === null ? undefined : 'text-warning'}>
           {unavailableReason ??
             'A passkey is bound to a hostname and requires a TLS certificate that your browser trusts.'}{' '}

@@ -7,6 +7,7 @@ import { ComputeFailure } from '../../components/compute-components';
 import { FormTextArea } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
+import { Help } from '../../components/help';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { YamlButton } from '../../components/yaml-view';
@@ -31,9 +32,8 @@ export const SshKeysPanel = () => {
     </Button>
   );
   return (
-    <Panel title="SSH keys" actions={addButton} flush>
-      <div className="flex max-w-prose flex-col gap-2 p-4 text-soft">
-        <p>Your new VMs get these keys unless you specify other keys. Deleting a key does not change existing VMs.</p>
+    <Panel title="SSH keys" note={<Help topic="SSH keys" text="Your new VMs get these keys unless you specify other keys. Deleting a key does not change existing VMs." />} actions={addButton} flush>
+      <div className="p-4 empty:hidden">
         <ComputeFailure failure={remove.failure} errorTitle="Failed to delete the SSH key" />
       </div>
       <ListState

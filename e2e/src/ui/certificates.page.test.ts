@@ -1,13 +1,56 @@
-// Tests the ACME section of the Certificates page in Chromium against a fake replica.
+// Tests the Certificates page. The simulator has no ACME CA, so the results of the orders are patched.
 
 import { expect } from '@playwright/test';
+import type { AcmeSettings, AcmeStatus } from '@quorate/core/api/acme';
 import { saveScreenshot } from '../harness/browser';
 import { goTo } from '../pages/all-pages';
 import { expectAccessible } from '../pages/expect-accessible';
-import { test } from './testing/page-fixtures';
+import { saveScreenshots } from '../pages/page-assertions';
+import { test } from './testing/simulated-fixtures';
 
-test('sets up ACME, shows a failed order, keeps the stored secret in an edit, and deletes it', async ({ page }) => {
+const OFF: AcmeStatus = { phase: 'off', settings: null, certificate: null, nextOrderAt: null, failure: null };
+
+/** An order fails for a domain that ends with `.invalid`. */
+const order = (settings: AcmeSettings): AcmeStatus => {
+  const [domain = ''] = settings.domains;
+  const at = new Date().toISOString();
+  const later = new Date(Date.now() + 60 * 86_400_000).toISOString();
+  const failure = { message: `no A record for ${domain}`, at, replica: 'host-0', attempts: 1 };
+  if (domain.endsWith('.invalid')) return { ...OFF, phase: 'failed', settings, nextOrderAt: later, failure };
+  const names = { subject: domain, issuer: 'Example CA', hosts: [domain], fingerprint: `sha256:${'ac'.repeat(32)}` };
+  const certificate = { ...names, use: 'acme', notBefore: at, notAfter: later, isRenewed: true } as const;
+  return { ...OFF, phase: 'valid', settings, certificate, nextOrderAt: later };
+};
+
+test('lists the certificates and the CA, and names a host that did not respond', async ({ page, replica }) => {
   await goTo(page, '/certificates');
+  await expect(page.getByRole('row', { name: 'Server of host-0' })).toContainText(/36\d days/);
+  await expect(page.getByRole('region', { name: 'Cluster CA', exact: true })).toContainText(/sha256:[0-9a-f]{64}/);
+  await saveScreenshots(page, 'certificates');
+  await replica.patch('certificates.list', async (real) => {
+    const list = await real();
+    return { ...list, replicas: list.replicas.map((item) => ({ ...item, certificates: null })) };
+  });
+  await page.getByRole('button', { name: 'Refresh' }).click();
+  await expect(page.getByText('host-0 did not respond')).toBeVisible();
+});
+
+test('sets up ACME, shows a failed order, keeps the stored secret in an edit, and deletes it', async ({
+  page,
+  replica,
+}) => {
+  let status = OFF;
+  await replica.patch('acme.get', () => status);
+  await replica.patch('acme.renew', () => status);
+  await replica.patch('acme.set', (_real, input) => {
+    status = order(JSON.parse(JSON.stringify(input, (key, value) => (key === 'secret' ? undefined : value))));
+    return status;
+  });
+  await replica.patch('acme.delete', () => {
+    status = OFF;
+    return status;
+  });
+  await page.goto(`${replica.url}/certificates`);
   const panel = page.getByRole('region', { name: 'ACME certificate' });
   const dialog = page.getByRole('dialog');
   const save = async (): Promise<string | null> => {
