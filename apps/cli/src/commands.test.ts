@@ -588,7 +588,7 @@ describe('quorate', () => {
     const text = await quorate(['cluster', 'member', 'list']);
     expect([text.status, text.out]).toEqual([75, '']);
     expect(text.err).toBe(
-      'error NO_QUORUM: 1 of 3 voters answers\n  to fix: Start the replicas that are down. The cluster cannot accept writes until a majority of voters is available.\n',
+      'error NO_QUORUM: 1 of 3 voters answers\n  to fix: Start the hosts that are down. The cluster cannot accept writes until a majority of voters is available.\n',
     );
     const json = await quorate(['cluster', 'member', 'list', '--json']);
     expect(JSON.parse(json.err)).toMatchObject({

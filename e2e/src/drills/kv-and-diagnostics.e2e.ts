@@ -178,7 +178,7 @@ describe('the key-value store and diagnostics', () => {
     const last = getCluster().replica(2);
     const file = path.join(getCluster().dir, 'bundle.json');
     expect(await runCli(2, `cluster debug-bundle --to ${file}`)).toContain(
-      'skipped log/quorate-0/daemon: replica quorate-0 is not responding',
+      'skipped log/quorate-0/daemon: host quorate-0 is not responding',
     );
     const text = readFileSync(file, 'utf8');
     expect(Object.keys(DebugBundleSchema.parse(JSON.parse(text)).parts)).toEqual(

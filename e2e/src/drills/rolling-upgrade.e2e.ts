@@ -73,7 +73,7 @@ describe.runIf(hasQemu())('a rolling upgrade', () => {
     expect(failed).toEqual([]);
     expect(acknowledged).toBeGreaterThan(0);
     expect(responses).toEqual([
-      expect.stringContaining(`${GATE.name} requires Quorate ${NEXT_VERSION} on every replica`),
+      expect.stringContaining(`${GATE.name} requires Quorate ${NEXT_VERSION} on every control plane host`),
     ]);
   });
 

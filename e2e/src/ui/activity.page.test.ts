@@ -21,20 +21,20 @@ test.describe('activity', () => {
     await resetAndGoTo(page, '/events');
     await expect(page.getByRole('status', { name: 'Event stream' })).toContainText('Live');
     await replica.createVm('wiki');
-    await expect(row(page, /admin.*VM: Create the VM.*wiki.*Succeeded/)).toBeVisible();
-    await expect(row(page, 'VM wiki was started')).toBeVisible();
+    await expect(row(page, /VM: Create the VM.*wiki.*Succeeded/)).toBeVisible();
+    await expect(row(page, 'VM wiki was created')).toBeVisible();
     await page.getByRole('button', { name: 'Pause' }).click();
     await replica.createVm('mail');
     await expect(page.getByRole('button', { name: /^Show \d+ new/ })).toBeVisible();
     await expect(row(page, 'mail')).toHaveCount(0);
     await page.getByRole('button', { name: 'Resume' }).click();
-    await expect(row(page, 'VM mail was started')).toBeVisible();
+    await expect(row(page, 'VM mail was created')).toBeVisible();
     await saveScreenshots(page, 'log');
     await expectAccessible(page);
   });
 
   test('filters by subject, text and log, and stores the filter in the URL', async ({ page }) => {
-    await row(page, 'VM wiki was started').getByRole('button').click();
+    await row(page, 'VM wiki was created').getByRole('button').click();
     await expect(page).toHaveURL(/subject=wiki/);
     await expect(row(page, /mail|Succeeded/)).toHaveCount(0);
     await page.getByRole('main').getByLabel('Search').fill('nothing like it');
@@ -59,7 +59,7 @@ test.describe('activity', () => {
     expect(saved).toBe((await replica.call({ path: '/v1/audit/export' })).text);
   });
 
-  test('opens the console and the reboot confirmation of a VM from the palette', async ({ page }) => {
+  test('opens a tab and the reboot confirmation of a VM from the palette', async ({ page }) => {
     const run = async (text: string, option: string): Promise<void> => {
       await page.getByRole('button', { name: /^Search/ }).click();
       await page.getByRole('combobox', { name: /^Search pages/ }).fill(text);
@@ -89,7 +89,10 @@ test.describe('activity', () => {
   }) => {
     const failed: Task = { ...JOB, id: 'b', kind: 'vm.create', title: 'Failed', state: 'failed', failure: FAILURE };
     const id = (await replica.api.jobs.enqueue.mutate({ kind: 'mail.send' })).job.id;
-    await replica.patch('tasks.list', () => ({ items: [{ ...BACKUP, id, canCancel: true }, failed], isPartial: false }));
+    await replica.patch('tasks.list', () => ({
+      items: [{ ...BACKUP, id, canCancel: true }, failed],
+      isPartial: false,
+    }));
     await page.reload();
     await page.getByRole('button', { name: 'Tasks: 1 (running), 1 (failed)' }).click();
     const backup = page.getByRole('listitem', { name: 'Backing up: wiki' });

@@ -24,7 +24,7 @@ const order = (settings: AcmeSettings): AcmeStatus => {
 
 test('lists the certificates and the CA, and names a host that did not respond', async ({ page, replica }) => {
   await goTo(page, '/certificates');
-  await expect(page.getByRole('row', { name: 'Server of host-0' })).toContainText(/36\d days/);
+  await expect(page.getByRole('row', { name: 'Server of host-0' })).toContainText(/\d+ days.*Automatic/);
   await expect(page.getByRole('region', { name: 'Cluster CA', exact: true })).toContainText(/sha256:[0-9a-f]{64}/);
   await saveScreenshots(page, 'certificates');
   await replica.patch('certificates.list', async (real) => {

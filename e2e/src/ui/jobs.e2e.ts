@@ -233,7 +233,7 @@ test.describe('the Jobs page', () => {
     await expect(page.getByRole('status', { name: 'Job list status' })).toContainText('Live');
   });
 
-  test('filters the jobs by their counts', async ({ page, jobs, problems }) => {
+  test('filters the jobs by their counts', async ({ jobs, problems }) => {
     await jobs.goTo('/jobs');
     await expect(jobs.tile('Failed')).toContainText('1', uiWait);
     await jobs.tile('Failed').click();

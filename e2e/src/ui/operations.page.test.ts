@@ -73,7 +73,7 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
     };
     await resetAndGoTo(page, '/files');
     await upload('stuck.bin');
-    await expect(page.getByText('Copying the file to the other replicas')).toBeVisible();
+    await expect(page.getByText('Copying the file to the other hosts')).toBeVisible();
     await saveScreenshot(page, 'files-busy');
     await press(page, 'Cancel');
     await expect(page.getByRole('row', { name: /stuck.bin/ })).toContainText('upload not finished');

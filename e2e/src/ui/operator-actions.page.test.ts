@@ -160,7 +160,7 @@ test.describe('an operator', () => {
 
   test('copies an image to a node', async ({ page }) => {
     await resetAndGoTo(page, '/images');
-    await selectAction(page, 'debian-13', 'Copy to a node…');
+    await selectAction(page, 'debian-13', 'Copy to a host…');
     await page.getByRole('combobox', { name: 'Node' }).selectOption('quorate-1');
     await button(page, 'Copy image').click();
     await expect(page.getByText('Copied debian-13')).toBeVisible();

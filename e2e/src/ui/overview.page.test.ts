@@ -100,7 +100,7 @@ test.describe('the overview of an empty lab', () => {
     await expect(start).toBeHidden();
     await replica.api.images.create.mutate({
       metadata: { name: 'tiny-linux' },
-      spec: { url: 'https://example.net/tiny-linux.qcow2' },
+      spec: { url: 'https://example.net/tiny-linux.qcow2', sha256: 'ab'.repeat(32) },
     });
     await replica.patchEach('images', (item) => ({ ...item, status: { ...item.status, phase: 'ready' } }));
     const plans = await replica.spy('manifests.plan');

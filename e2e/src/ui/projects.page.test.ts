@@ -15,7 +15,10 @@ test.describe('projects', { tag: '@extended' }, () => {
   const field = (page: Page, label: string) => page.getByRole('dialog').getByLabel(label, { exact: true });
   const switcher = (page: Page) => page.getByLabel('Current project');
 
-  test('shows the switcher only after a project has been created, and validates the form', async ({ page, replica }) => {
+  test('shows the switcher only after a project has been created, and validates the form', async ({
+    page,
+    replica,
+  }) => {
     await replica.createVm('web1');
     await resetAndGoTo(page, '/projects');
     await expect(page.getByRole('rowheader', { name: 'default' })).toBeVisible();

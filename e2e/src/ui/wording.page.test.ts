@@ -5,7 +5,8 @@ import { expectLoaded, saveScreenshots } from '../pages/page-assertions';
 import { test } from './testing/simulated-fixtures';
 
 /** A word does not count as part of a name, such as `node.lease`, `--node` or "Node.js". */
-const TERMS = /(?<![\w./:_-])(replicas?|nodes?|leases?|generations?|(un)?cordon\w*|raft term|served by)(?![\w_-]|\.\w)/i;
+const TERMS =
+  /(?<![\w./:_-])(replicas?|nodes?|leases?|generations?|(un)?cordon\w*|raft term|served by)(?![\w_-]|\.\w)/i;
 const COMMAND = /(run|with) "quorate [^"]+"(?! as root)/i;
 const VM_TABS = ['hardware', 'snapshots', 'backups', 'activity', 'placement'];
 

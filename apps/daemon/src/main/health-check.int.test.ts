@@ -35,7 +35,7 @@ describe('health endpoints', () => {
       const ready = await get('/readyz');
       expect(ready).toMatchObject({
         status: 503,
-        json: { reason: expect.stringContaining('etcd on this replica is too slow') },
+        json: { reason: expect.stringContaining('etcd on this host is too slow') },
       });
       expect((await get('/healthz')).status).toBe(200);
       expect((await get('/v1/health/leader')).status).not.toBe(200);

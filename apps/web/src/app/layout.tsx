@@ -7,7 +7,7 @@ import './globals.css';
 
 export const metadata: Metadata = {
   title: 'Quorate',
-  description: 'Dashboard for managing a Quorate cluster: VMs, replicas, jobs and backups.',
+  description: 'Dashboard for managing a Quorate cluster: VMs, hosts, jobs and backups.',
   referrer: 'no-referrer',
   robots: { index: false, follow: false },
 };

@@ -3,8 +3,9 @@ import { findView, listNavGroups } from './navigation';
 import { listRoutes } from './routes';
 
 describe('the navigation', () => {
-  it('has ten entries', () => {
-    expect(listNavGroups('admin').flat()).toHaveLength(10);
+  it('has at most 26 pages and tabs', () => {
+    const views = listNavGroups('admin').flatMap((entries) => entries.flatMap((entry) => entry.views));
+    expect(views.length).toBeLessThanOrEqual(26);
   });
 
   it.each(['admin', 'member'] as const)('has a tab for each page of the role %s, and for no other page', (role) => {

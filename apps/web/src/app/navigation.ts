@@ -23,8 +23,6 @@ export type View = {
   readonly label: string;
   /** True if the view shows only the selected project. Other views are marked as cluster-wide. */
   readonly followsProject?: true;
-  /** True if a divider precedes the tab. */
-  readonly startsGroup?: true;
 };
 
 export type NavEntry = {
@@ -58,6 +56,15 @@ const GROUPS: readonly (readonly NavEntry[])[] = [
   [
     { label: 'Overview', icon: Gauge, views: [projectView('/', 'Overview')] },
     VMS,
+    {
+      label: 'Hosts',
+      icon: Server,
+      views: [
+        { href: '/hosts', label: 'Hosts' },
+        { href: '/control-plane', label: 'Control plane' },
+        { href: '/hosts?tab=devices', label: 'Devices' },
+      ],
+    },
     { label: 'Storage', icon: HardDrive, views: [{ href: '/storage', label: 'Pools' }, IMAGES] },
     NETWORKS,
     {
@@ -67,15 +74,6 @@ const GROUPS: readonly (readonly NavEntry[])[] = [
         ...VM_BACKUPS,
         { href: '/backups?tab=destinations', label: 'Destinations' },
         { href: '/recovery', label: 'Recovery' },
-      ],
-    },
-    {
-      label: 'Hosts',
-      icon: Server,
-      views: [
-        { href: '/hosts', label: 'Hosts' },
-        { href: '/control-plane', label: 'Control plane' },
-        { href: '/hosts?tab=devices', label: 'Devices' },
       ],
     },
   ],

@@ -28,15 +28,15 @@ export const ENABLE_NODE_COMMAND = 'sudo quorated node enable';
  * job errors that have no hint.
  */
 const DASHBOARD_HINTS: Readonly<Record<string, string>> = {
-  NODE_UNREACHABLE: 'On the Hosts page, check that the node is running and can reach the replicas.',
-  NODE_UNSCHEDULABLE: 'Request fewer resources, choose another node or storage pool, or add capacity to a node.',
-  QEMU_MISSING: `Run "${ENABLE_NODE_COMMAND}" on the node to install QEMU.`,
+  NODE_UNREACHABLE: 'On the Hosts page, check that the host is running and can reach the other hosts.',
+  NODE_UNSCHEDULABLE: 'Request fewer resources, choose another host or storage pool, or add capacity to a host.',
+  QEMU_MISSING: `Run "${ENABLE_NODE_COMMAND}" on the host to install QEMU.`,
   QEMU_FAILED: 'QEMU reported this error. Fix the cause and try again.',
   VM_BUSY: 'Wait for the running job on this VM to finish, or cancel the job.',
   VM_SHUTDOWN_TIMEOUT: 'Shut down the guest from its console, retry with a longer timeout, or power off the VM.',
   POOL_FULL: 'Free up space in the storage pool, choose another pool, or migrate a VM to another pool.',
   POOL_UNUSABLE:
-    'Check that the directory of the storage pool exists on the node, is mounted, and is writable by Quorate.',
+    'Check that the directory of the storage pool exists on the host, is mounted, and is writable by Quorate.',
   IMAGE_INVALID: 'Use a qcow2, raw or ISO file that does not refer to a backing file or any other external file.',
 };
 

@@ -17,10 +17,10 @@ export const ConfirmOffDialog = ({ name, onClose }: DialogProps) => (
     request={(api) => api.ha.confirmOff.mutate}
     input={{ name, confirm: name }}
     refresh="compute"
-    errorTitle="Failed to confirm that the node is off"
+    errorTitle="Failed to confirm that the host is off"
     onClose={onClose}
   >
-    <p>The HA VMs of this node will restart on other nodes.</p>
+    <p>The HA VMs of this host will restart on other hosts.</p>
     <Notice tone="warning" title="Check the power of the host first">
       <p>If the host is only disconnected, its VMs are still running. They would run twice and corrupt their disks.</p>
     </Notice>

@@ -7,7 +7,7 @@ type EndpointListProps = { readonly endpoints: ServingState['endpoints'] };
 /** Lists the replicas that the dashboard tried to reach, with the reason why each one failed. */
 export const EndpointList = ({ endpoints }: EndpointListProps) => (
   <ul
-    aria-label="Replicas that the dashboard tried to reach"
+    aria-label="Hosts that the dashboard tried to reach"
     className="flex flex-col divide-y divide-line rounded-md border border-line"
   >
     {endpoints.map(({ url, name, failure }) => (

@@ -83,10 +83,10 @@ export const HostFailurePanel = ({ name }: { readonly name: string }) => {
       flush
     >
       <div className="px-4 py-3">
-        {!hasQuorum && <p className="text-soft">The effect is unknown, because this replica has no quorum.</p>}
+        {!hasQuorum && <p className="text-soft">The effect is unknown, because this host has no quorum.</p>}
         {hasQuorum && query.isPending && <Skeleton className="h-5" />}
         {hasQuorum && <ReadFailure error={query.error} subject="The effect of a failure" />}
-        {report !== null && host === undefined && <p className="text-soft">This host is not a replica or a node.</p>}
+        {report !== null && host === undefined && <p className="text-soft">This host is not in the cluster.</p>}
         {host && <FailureEffects host={host} />}
         {host && <SoleData host={host} />}
       </div>

@@ -12,16 +12,12 @@ export const NoUsableNodeNotice = ({ nodes }: { readonly nodes: readonly Node[] 
   const nodesWithoutQemu = nodes.filter(({ status }) => status.qemuVersion === null).map(getFullName);
   if (nodes.length === 0)
     return (
-      <Notice tone="info" title="This cluster has no nodes to run VMs on">
-        <CopyBlock
-          label="Run VMs on a replica"
-          hint="run on the replica's host to install QEMU"
-          text={ENABLE_NODE_COMMAND}
-        />
+      <Notice tone="info" title="This cluster has no hosts to run VMs on">
+        <CopyBlock label="Run VMs on this host" hint="run on the host to install QEMU" text={ENABLE_NODE_COMMAND} />
         <p>
           Alternatively,{' '}
           <PageLink href="/add-host" className={LINK_CLASSES}>
-            add another host as a node
+            add another host
           </PageLink>
           .
         </p>
@@ -35,14 +31,14 @@ export const NoUsableNodeNotice = ({ nodes }: { readonly nodes: readonly Node[] 
   if (nodesWithoutQemu.length > 0)
     return (
       <Notice tone="warning" title={`QEMU is not installed on ${formatList(nodesWithoutQemu)}`}>
-        <p>Nodes need QEMU to run VMs. This command installs QEMU and restarts Quorate.</p>
-        <CopyBlock label="Command" hint="run on each of these nodes" text={ENABLE_NODE_COMMAND} />
+        <p>Hosts need QEMU to run VMs. This command installs QEMU and restarts Quorate.</p>
+        <CopyBlock label="Command" hint="run on each of these hosts" text={ENABLE_NODE_COMMAND} />
       </Notice>
     );
   return (
-    <Notice tone="warning" title="No node is ready to run VMs">
+    <Notice tone="warning" title="No host is ready to run VMs">
       <p>
-        All nodes are unreachable, cordoned or drained. See{' '}
+        All hosts are unreachable or in maintenance. See{' '}
         <PageLink href="/hosts" className={LINK_CLASSES}>
           Hosts
         </PageLink>

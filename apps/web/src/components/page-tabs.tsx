@@ -1,14 +1,12 @@
 'use client';
 
-import { Fragment, useEffect, useRef } from 'react';
+import { useEffect, useRef } from 'react';
 import { PageLink } from './page-link';
 
 type PageTab = {
   readonly href: string;
   readonly label: string;
   readonly isCurrent: boolean;
-  /** True if a divider precedes the tab. */
-  readonly startsGroup?: boolean;
 };
 
 type PageTabsProps = { readonly label: string; readonly tabs: readonly PageTab[] };
@@ -37,16 +35,14 @@ export const PageTabs = ({ label, tabs }: PageTabsProps) => {
       className="relative flex gap-1 overflow-x-auto shadow-[inset_0_-1px_0_var(--color-line)]"
     >
       {tabs.map((tab) => (
-        <Fragment key={tab.href}>
-          {tab.startsGroup && <span aria-hidden className="mx-1 my-2 shrink-0 border-l border-line" />}
-          <PageLink
-            href={tab.href}
-            aria-current={tab.isCurrent ? 'page' : undefined}
-            className="border-b-2 border-transparent px-3 py-1.5 font-medium whitespace-nowrap text-soft hover:text-ink focus-visible:-outline-offset-2 aria-[current=page]:border-accent aria-[current=page]:text-ink"
-          >
-            {tab.label}
-          </PageLink>
-        </Fragment>
+        <PageLink
+          key={tab.href}
+          href={tab.href}
+          aria-current={tab.isCurrent ? 'page' : undefined}
+          className="border-b-2 border-transparent px-3 py-1.5 font-medium whitespace-nowrap text-soft hover:text-ink focus-visible:-outline-offset-2 aria-[current=page]:border-accent aria-[current=page]:text-ink"
+        >
+          {tab.label}
+        </PageLink>
       ))}
     </nav>
   );

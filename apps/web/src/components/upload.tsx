@@ -55,7 +55,7 @@ export const useUpload = (file: File | null, onChange: () => unknown) => {
         setProgress(
           bytes < sizeBytes
             ? { stage: 'Uploading', percent: (100 * bytes) / sizeBytes }
-            : { stage: 'Copying the file to the other replicas', percent: null },
+            : { stage: 'Copying the file to the other hosts', percent: null },
         );
       await putFile({
         startUpload: () => files.upload.mutate({ name, sizeBytes, sha256 }, { signal }),

@@ -62,7 +62,7 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
     form: 'vms/CopyImageDialog',
     prepare: (replica) => createIsoImage(replica, 'installer'),
     path: '/images',
-    open: byMenu('installer', 'Copy to a node…'),
+    open: byMenu('installer', 'Copy to a host…'),
     fields: { Node: NODE },
     submit: 'Copy image',
     procedure: 'images.copy',

@@ -60,7 +60,7 @@ export const ADMISSION_SCOPE = 'join-tokens' satisfies Scope;
 export const findScopeWarning = (role: Role, scopes: readonly Scope[] | null): string | null => {
   if (!scopes?.includes(ADMISSION_SCOPE) || (role !== 'admin' && role !== 'operator')) return null;
   const condition = role === 'admin' ? '' : ' if membership.admission_role is operator';
-  return `The scope ${ADMISSION_SCOPE} is equivalent to full access${condition}. It can add a replica, and root on a replica is an administrator.`;
+  return `The scope ${ADMISSION_SCOPE} is equivalent to full access${condition}. It can add a host, and root on a control plane host is an administrator.`;
 };
 
 /** Returns true if `scopes` includes `scope`. Null means that the caller is not restricted by scopes. */
@@ -90,8 +90,8 @@ export const missingScopeError = (
 export const roleDescriptions = {
   member: 'has access only through roles in projects',
   viewer: 'has read-only access to everything except secrets',
-  operator: 'operates the cluster: transfers leadership, removes replicas, and manages VMs, jobs and backups',
-  admin: 'has full access: also adds replicas, restores backups, and manages users and permissions',
+  operator: 'operates the cluster: transfers leadership, removes hosts, and manages VMs, jobs and backups',
+  admin: 'has full access: also adds hosts, restores backups, and manages users and permissions',
 } as const satisfies Record<Role, string>;
 
 /** A short description of each project role, for forms and help text. */

@@ -44,7 +44,7 @@ export const clusterErrors = {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 69,
-    remedy: 'etcd on this replica is not responding. Use another replica, and check the log of this replica.',
+    remedy: 'etcd on this host is not responding. Use another host, and check the log of this host.',
   },
   NO_LEADER: {
     http: 503,
@@ -56,8 +56,7 @@ export const clusterErrors = {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy:
-      'Start the replicas that are down. The cluster cannot accept writes until a majority of voters is available.',
+    remedy: 'Start the hosts that are down. The cluster cannot accept writes until a majority of voters is available.',
   },
   JOB_BACKLOG_FULL: {
     http: 429,
@@ -96,7 +95,7 @@ export const clusterErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
-    remedy: 'The file is stored on another replica. Send the request to the replica named in the error message.',
+    remedy: 'The file is stored on another host. Send the request to the host named in the error message.',
   },
   SNAPSHOT_KEY_UNKNOWN: {
     http: 409,
@@ -164,7 +163,7 @@ export const clusterErrors = {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy: 'This replica is still catching up with the leader. Use another replica until it is promoted to voter.',
+    remedy: 'This host is still catching up with the leader. Use another host until it is promoted to voter.',
   },
   RECORD_UNREADABLE: {
     http: 500,
@@ -178,7 +177,7 @@ export const clusterErrors = {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
     exit: 78,
-    remedy: "Restore the CA files that match this replica's data, or join the replica to the cluster again.",
+    remedy: "Restore the CA files that match this host's data, or join the host to the cluster again.",
   },
   CA_MISSING: {
     http: 500,
@@ -191,7 +190,7 @@ export const clusterErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'This replica does not have the CA key yet. Send the request to a voter.',
+    remedy: 'This host does not have the CA key yet. Send the request to a voter.',
   },
   ...certificateErrors,
   CLUSTER_KEY_DIVERGED: {
@@ -199,21 +198,20 @@ export const clusterErrors = {
     trpc: 'INTERNAL_SERVER_ERROR',
     exit: 78,
     remedy:
-      "Restore the cluster.key file that matches this replica's data. You can copy it from any other voter or from the recovery kit.",
+      "Restore the cluster.key file that matches this host's data. You can copy it from any other voter or from the recovery kit.",
   },
   CLUSTER_KEY_INVALID: {
     http: 500,
     trpc: 'INTERNAL_SERVER_ERROR',
     exit: 78,
     remedy:
-      'Copy cluster.key from another voter or from the recovery kit. If other voters are running, you can instead delete the file, and this replica will download it again.',
+      'Copy cluster.key from another voter or from the recovery kit. If other voters are running, you can instead delete the file, and this host will download it again.',
   },
   CLUSTER_KEY_MISSING: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy:
-      'This replica is still downloading the cluster key from another voter. Use another replica until it finishes.',
+    remedy: 'This host is still downloading the cluster key from another voter. Use another host until it finishes.',
   },
   DECRYPTION_FAILED: {
     http: 500,
@@ -244,19 +242,19 @@ export const clusterErrors = {
     trpc: 'FORBIDDEN',
     exit: 77,
     remedy:
-      'A removed replica requests to rejoin automatically. Check "quorate cluster member rejoin", or run "quorated join … --force" on its host.',
+      'A removed host requests to rejoin automatically. Check "quorate cluster member rejoin", or run "quorated join … --force" on that host.',
   },
   MEMBER_REMOVE_UNSAFE: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Start the replicas that are down first, or use --force to accept reduced failure tolerance.',
+    remedy: 'Start the hosts that are down first, or use --force to accept reduced failure tolerance.',
   },
   MEMBER_REMOVE_REFUSED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'This change is not safe now. Start the replicas that are down, or add replicas, and then retry.',
+    remedy: 'This change is not safe now. Start the hosts that are down, or add hosts, and then retry.',
   },
   MEMBER_NOT_READY: {
     http: 409,
@@ -270,14 +268,14 @@ export const clusterErrors = {
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
     remedy:
-      'The virtual IP is failing over to another replica. Nothing was changed. Retry the request on a new connection.',
+      'The virtual IP is failing over to another host. Nothing was changed. Retry the request on a new connection.',
   },
   NOT_SAFE: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
     remedy:
-      'Start the voters that are down, drain a node that runs VMs, or wait for running operations to finish. Then check again with "quorate cluster check --reboot NAME --wait 5m".',
+      'Start the voters that are down, start the maintenance of a host that runs VMs, or wait for running operations to finish. Then check again with "quorate cluster check --reboot NAME --wait 5m".',
   },
   MEMBERSHIP_NOT_STABLE: {
     http: 503,
@@ -293,7 +291,7 @@ export const clusterErrors = {
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
     remedy:
-      'The cluster was recovered or restored without this replica. Run "quorated join … --force" to move its old data to the set-aside directory and rejoin.',
+      'The cluster was recovered or restored without this host. Run "quorated join … --force" to move its old data to the set-aside directory and rejoin.',
   },
   CLUSTER_ON_HOLD: {
     http: 409,
@@ -374,6 +372,6 @@ export const clusterErrors = {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 69,
-    remedy: "Check the disk of this replica's data directory, or use another replica. Each one has the whole history.",
+    remedy: "Check the disk of this host's data directory, or use another host. Each one has the whole history.",
   },
 } as const satisfies Record<string, ErrorDefinition>;

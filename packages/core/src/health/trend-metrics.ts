@@ -43,7 +43,7 @@ export const TREND_METRICS = [
     title: 'Writes per second',
     unit: 'count',
     aggregation: 'mean',
-    meaning: 'Writes acknowledged by each replica',
+    meaning: 'Writes acknowledged by each control plane host',
   },
   {
     id: 'writeP99Ms',
@@ -71,7 +71,7 @@ export const TREND_METRICS = [
     title: 'Commit lag',
     unit: 'count',
     aggregation: 'most',
-    meaning: 'Number of Raft log entries by which the replica lags behind the leader',
+    meaning: 'Number of Raft log entries by which the host lags behind the leader',
   },
   {
     id: 'dbSizeBytes',

@@ -2,10 +2,10 @@
 
 export const HA_STATE_TEXTS = {
   armed:
-    'HA VMs fail over if another node can run them. Without quorum, they are powered off unless their disks are in Ceph.',
-  suspending: 'Failover is stopped, but a node that has not confirmed may still power off or pause its HA VMs.',
-  suspended: 'Losing quorum stops no VM, and the VMs of a failed node do not fail over.',
-  resuming: 'The VMs of a node do not fail over until the node has re-armed or is confirmed to be off.',
+    'HA VMs fail over if another host can run them. Without quorum, they are powered off unless their disks are in Ceph.',
+  suspending: 'Failover is stopped, but a host that has not confirmed may still power off or pause its HA VMs.',
+  suspended: 'Losing quorum stops no VM, and the VMs of a failed host do not fail over.',
+  resuming: 'The VMs of a host do not fail over until the host has re-armed or is confirmed to be off.',
 };
 
 export const HA_NODE_STATE_TEXTS = {

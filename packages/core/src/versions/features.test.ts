@@ -7,7 +7,7 @@ const members = (...versions: (string | null)[]) =>
 
 it('rejects a feature while a replica is too old, and names that replica', () => {
   expect(() => requireFeature(gate, members('0.6.0', '0.5.3'))).toThrow(
-    'VM renaming requires Quorate 0.6.0 on every replica, but n1 runs 0.5.3',
+    'VM renaming requires Quorate 0.6.0 on every control plane host, but n1 runs 0.5.3',
   );
 });
 

@@ -41,7 +41,7 @@ export const requireFeature = (
     .map(({ name, quorateVersion }) => `${name} runs ${quorateVersion}`);
   if (old.length === 0) return;
   throw new AppError('CONFLICT', {
-    message: `${gate.name} requires Quorate ${gate.since} on every replica, but ${old.join(', ')}`,
+    message: `${gate.name} requires Quorate ${gate.since} on every control plane host, but ${old.join(', ')}`,
     hint: 'Upgrade the cluster first, with "quorate cluster upgrade".',
   });
 };

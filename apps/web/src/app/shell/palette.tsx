@@ -45,6 +45,7 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
     })),
     ...(role === 'member' ? [] : members).map((member) => ({
       id: member.id,
+      isSearchOnly: true,
       group: 'Control plane',
       label: memberLabel(member),
       keywords: `${member.role} ${member.id}`,

@@ -9,12 +9,14 @@ type UserProps = { readonly user: User };
 
 /** Shows the user's display name and username. */
 export const UserIdentity = ({ user, isSelf }: UserProps & { readonly isSelf: boolean }) => (
-  <span className="flex min-w-0 flex-col">
+  <span className="flex min-w-0 flex-wrap items-baseline gap-x-2">
     <span className="font-medium wrap-anywhere">
       {user.displayName}
       {isSelf && <span className="ml-2 text-xs font-medium text-accent">you</span>}
     </span>
-    <span className="font-mono text-xs wrap-anywhere text-faint">{user.userName}</span>
+    {user.userName !== user.displayName && (
+      <span className="font-mono text-xs wrap-anywhere text-faint">{user.userName}</span>
+    )}
   </span>
 );
 
@@ -43,7 +45,7 @@ export const UserStateMark = ({ user }: UserProps) => {
 
 /** Shows the user's sign-in method, with a warning if the password is temporary or not set. */
 export const SignInMethod = ({ user }: UserProps) => (
-  <span className="flex flex-col">
+  <span className="flex flex-wrap items-baseline gap-x-2">
     <span>{formatSignInMethod(user)}</span>
     {user.mustChangePassword && <span className="text-xs text-warning">Must change password at next sign-in</span>}
     {user.oidcSubject === null && !user.hasPassword && <span className="text-xs text-warning">No password set</span>}

@@ -83,7 +83,12 @@ const AllUsers = ({ disabledReasonFor }: UsersPanelProps) => {
         empty={<NothingFound search={search} />}
         loadMoreLabel="Show more users"
       >
-        <UserTable users={users} isPartial={query.hasNextPage} selfId={selfId} onOpen={({ id }) => setQuery({ user: id })} />
+        <UserTable
+          users={users}
+          isPartial={query.hasNextPage}
+          selfId={selfId}
+          onOpen={({ id }) => setQuery({ user: id })}
+        />
       </ListState>
       {isCreating && <CreateUserDialog disabledReason={disabledReason} onClose={() => setIsCreating(false)} />}
       {selectedUser && (

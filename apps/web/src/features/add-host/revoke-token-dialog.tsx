@@ -29,7 +29,7 @@ export const RevokeTokenDialog = ({ token, disabledReason, onClose }: RevokeToke
       onClose={onClose}
     >
       <p>
-        The token has {formatPlural(remainingUses, 'remaining use')} and will be revoked immediately. Replicas that have
+        The token has {formatPlural(remainingUses, 'remaining use')} and will be revoked immediately. Hosts that have
         already joined and joins that are in progress are not affected.
       </p>
       <p className="font-mono text-xs text-faint">{token.id}</p>

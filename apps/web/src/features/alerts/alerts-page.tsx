@@ -70,7 +70,7 @@ export const AlertsPage = () => {
               <NothingFound search={search} />
             ) : (
               <Empty icon={BellOff} title="No alert channels">
-<p>Without a channel, no one is notified of an incident.</p>
+                <p>Without a channel, no one is notified of an incident.</p>
               </Empty>
             )
           }

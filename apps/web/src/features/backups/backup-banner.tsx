@@ -142,7 +142,7 @@ const renderFixAction = (code: BackupCheckCode, replicas: BackupStatus['replicas
       );
     case 'BACKUP_ON_ONE_DISK':
       return replicas.length > 1 ? (
-        <SetRulesButton ruleChanges={{ copies: true }}>Copy backups to other replicas</SetRulesButton>
+        <SetRulesButton ruleChanges={{ copies: true }}>Copy backups to other hosts</SetRulesButton>
       ) : (
         <EditPolicyButton>Change backup location</EditPolicyButton>
       );

@@ -22,7 +22,7 @@ export const BrowseLatestLink = () => {
       href={`/backups?browse=${latest.name}`}
       className="py-1 text-xs whitespace-nowrap text-soft underline decoration-field underline-offset-4 hover:text-ink"
     >
-      Browse latest
+      Browse latest cluster backup
     </PageLink>
   );
 };

@@ -45,7 +45,9 @@ export const CaPanel = ({ cas, fingerprint, isRotating, nowMs }: CaPanelProps) =
                   {remainingMs <= 0 ? 'Expired' : getExpiryTone(ca, remainingMs) === 'ok' ? 'Valid' : 'Expiring soon'}
                 </StatusLabel>
               </p>
-              {getExpiryTone(ca, remainingMs) !== 'ok' && (<p className="max-w-prose text-soft">{getExpiryAdvice(ca, remainingMs)}</p>)}
+              {getExpiryTone(ca, remainingMs) !== 'ok' && (
+                <p className="max-w-prose text-soft">{getExpiryAdvice(ca, remainingMs)}</p>
+              )}
             </div>
             <div className="flex min-w-0 flex-col gap-3">
               <CopyBlock

@@ -3,7 +3,13 @@
 import { Help } from '../../components/help';
 import { DataTable } from '../../ui/data-table';
 import { Countdown, FingerprintText } from './certificate-facts';
-import { CERTIFICATE_USAGES, describeRenewalMode, getExpiryAdvice, getExpiryTone, type ReplicaCertificate } from './describe-expiry';
+import {
+  CERTIFICATE_USAGES,
+  describeRenewalMode,
+  getExpiryAdvice,
+  getExpiryTone,
+  type ReplicaCertificate,
+} from './describe-expiry';
 
 type CertificateListProps = { readonly certificates: readonly ReplicaCertificate[]; readonly nowMs: number };
 

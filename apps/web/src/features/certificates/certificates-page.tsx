@@ -71,7 +71,9 @@ export const CertificatesPage = () => {
           >
             <p>{healthCheck.impact}</p>
             <p className="text-soft">{healthCheck.evidence}</p>
-            <p><TextWithTimes text={healthCheck.remedy} /></p>
+            <p>
+              <TextWithTimes text={healthCheck.remedy} />
+            </p>
           </Notice>
         ))}
       {unresponsiveReplicas.length > 0 && (

@@ -39,11 +39,7 @@ export const DownloadsPanel = () => {
         />
         <CopyBlock
           label="Sign in"
-          hint={
-            user === null
-              ? 'FILE contains your API token'
-              : 'with single sign-on or a passkey, use --token-file FILE instead of --user'
-          }
+          hint={user === null ? 'FILE contains your API token' : 'without a password, use --token-file FILE'}
           text={login}
         />
         {servingUrl.startsWith('https:') && (

@@ -39,6 +39,9 @@ export const LogLine = ({ item, onChange }: { readonly item: LogItem; readonly o
 
 const EventCells = ({ event, onSubject }: { readonly event: QuorateEvent; readonly onSubject: () => void }) => {
   const { before, after } = EVENT_STYLES[event.type];
+  // A detail that restates the sentence, such as "VM web started on host-0", replaces its end.
+  const start = `${before} ${event.subject} `;
+  const restated = event.detail.startsWith(start) ? event.detail.slice(start.length) : null;
   return (
     <>
       <span className="truncate text-faint">{event.event_src_id}</span>
@@ -52,10 +55,8 @@ const EventCells = ({ event, onSubject }: { readonly event: QuorateEvent; readon
         >
           {event.subject}
         </button>{' '}
-        {after}{' '}
-        <span className="ml-2 text-xs text-soft">
-          <TextWithTimes text={event.detail} />
-        </span>
+        <TextWithTimes text={restated ?? after} />{' '}
+        <span className="ml-2 text-xs text-soft">{restated === null && <TextWithTimes text={event.detail} />}</span>
       </p>
     </>
   );

@@ -136,9 +136,7 @@ export const FilesPanel = () => {
         query={query}
         subject="The files"
         isEmpty={files.length === 0}
-        empty={
-          <Empty icon={File} title={search === '' ? 'No files' : `No files match “${search}”`} />
-        }
+        empty={<Empty icon={File} title={search === '' ? 'No files' : `No files match “${search}”`} />}
       >
         <DataTable
           label="Files"

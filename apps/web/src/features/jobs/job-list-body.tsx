@@ -3,11 +3,10 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { Inbox } from 'lucide-react';
 import { Selectable, type Selection } from '../../components/bulk/selection';
+import { DocumentLink } from '../../components/document-link';
 import { SearchHalted } from '../../components/infinite-scroll';
 import { formatCount } from '../../lib/format';
-import { getHomeUrl } from '../../lib/navigate';
 import { Button } from '../../ui/button';
-import { DocumentLink } from '../../components/document-link';
 import { Empty } from '../../ui/empty';
 import { Skeleton } from '../../ui/skeleton';
 import { VirtualList } from '../../ui/virtual-list';
@@ -32,8 +31,7 @@ export const JobListBody = ({
   if (query.isPending) return <Skeleton className="m-4 h-40" />;
   if (jobs.length === 0 && !query.hasNextPage) {
     if (query.isError) return null;
-    if (!hasJobFilter(filter) && (counts === null || countAllJobs(counts) === 0))
-      return <FirstJob />;
+    if (!hasJobFilter(filter) && (counts === null || countAllJobs(counts) === 0)) return <FirstJob />;
     return <NoMatchingJobs isFiltered={hasJobFilter(filter)} onShowAll={() => list.changeFilter(NO_JOB_FILTER)} />;
   }
   return (

@@ -128,8 +128,9 @@ const PhaseTile = ({ phase, count, isSelected, onPress }: PhaseTileProps) => {
     <button
       type="button"
       aria-pressed={isSelected}
+      title={phaseStyle.meaning}
       onClick={onPress}
-      className="relative flex size-full min-w-0 flex-col gap-1 px-4 py-3 text-left hover:bg-raised focus-visible:-outline-offset-2 aria-pressed:bg-accent-soft"
+      className="relative flex size-full min-w-0 flex-col px-4 py-2 text-left hover:bg-raised focus-visible:-outline-offset-2 aria-pressed:bg-accent-soft"
     >
       <span className="flex items-center gap-1.5 text-xs text-soft">
         <Icon aria-hidden className={`size-3.5 shrink-0 ${color}`} />
@@ -140,7 +141,6 @@ const PhaseTile = ({ phase, count, isSelected, onPress }: PhaseTileProps) => {
       >
         {count === null ? '–' : formatCount(count)}
       </span>
-      <span className="text-xs text-soft">{isSelected ? 'filter active' : phaseStyle.meaning}</span>
       {isSelected && <span aria-hidden className="absolute inset-x-0 bottom-0 h-0.5 bg-accent" />}
     </button>
   );

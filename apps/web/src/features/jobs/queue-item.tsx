@@ -24,9 +24,9 @@ export const QueueItem = ({ queue, disabledReason, onAction }: QueueItemProps) =
   return (
     <li
       aria-label={name}
-      className="grid grid-cols-1 gap-x-6 gap-y-3 px-4 py-4 lg:grid-cols-[14rem_minmax(0,1fr)_auto]"
+      className="grid grid-cols-1 gap-x-6 gap-y-2 px-4 py-2 lg:grid-cols-[16rem_minmax(0,1fr)_auto]"
     >
-      <div className="flex min-w-0 flex-col gap-1">
+      <div className="flex min-w-0 flex-wrap items-center gap-x-3">
         <PageLink
           href={`/jobs?queue=${encodeURIComponent(name)}`}
           className="truncate font-semibold underline-offset-4 hover:underline"
@@ -42,12 +42,12 @@ export const QueueItem = ({ queue, disabledReason, onAction }: QueueItemProps) =
             Active
           </StatusLabel>
         )}
-        <p className="text-xs text-soft">{describeConcurrencyLimits(concurrency)}</p>
+        <p className="basis-full text-xs text-soft">{describeConcurrencyLimits(concurrency)}</p>
         {queue.idleKinds.length > 0 && (
           <StatusLabel tone="warning">No worker for {queue.idleKinds.join(', ')}</StatusLabel>
         )}
       </div>
-      <div className="flex min-w-0 flex-col gap-2">
+      <div className="flex min-w-0 flex-wrap items-center gap-x-4 pt-1.5">
         <PhaseBar counts={counts} />
         <PhaseCountLinks name={name} counts={counts} />
         <p className="text-xs text-soft">

@@ -4,6 +4,7 @@ import type { Job } from '@quorate/core/api/jobs';
 import { useInfiniteQuery, useQuery, useQueryClient } from '@tanstack/react-query';
 import { useCallback, useEffect, useMemo, useRef, useState } from 'react';
 import { type InfiniteScroll, useInfiniteScroll } from '../../components/infinite-scroll';
+import { useSearch } from '../../components/list-search';
 import { type QueryError, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { useProjectOptions } from '../../lib/project-context';
@@ -53,7 +54,9 @@ export type JobList = {
 export const useJobList = (): JobList => {
   const trpc = useTRPC();
   const queryClient = useQueryClient();
-  const [searchParams, changeFilter] = useQueryParams();
+  const [allParams, changeFilter] = useQueryParams();
+  // The search text may belong to another section of the page.
+  const searchParams = new URLSearchParams({ ...Object.fromEntries(allParams), search: useSearch() });
   const filterKey = Object.keys(NO_JOB_FILTER)
     .map((name) => searchParams.get(name) ?? '')
     .join(' ');

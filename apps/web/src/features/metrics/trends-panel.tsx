@@ -22,7 +22,7 @@ export const TrendsPanel = () => {
   return (
     <HistoryPanel
       title="Metrics history"
-      emptyText="Each replica records its metrics while it is running."
+      emptyText="Each host records its metrics while it is running."
       query={{ ...query, data: trends && { ...trends, offReason: offReason ?? null } }}
       {...{ charts, period, setPeriod }}
     >

@@ -19,7 +19,7 @@ import { useNetworkRule } from './network-components';
 
 const TYPES = [
   { value: 'overlay', label: 'Overlay (private, no setup required)' },
-  { value: 'bridge', label: 'Bridge (an existing Linux bridge on the nodes)' },
+  { value: 'bridge', label: 'Bridge (an existing Linux bridge on the hosts)' },
 ] as const;
 export const NETWORK_TYPE_DESCRIPTIONS = {
   overlay:

@@ -121,7 +121,7 @@ const NodeCard = ({ node }: { readonly node: DrawnNode }) => {
   const { visible, moreButton } = useShowMore(vms, VISIBLE_VMS_PER_NODE, 'VMs');
   const hasWarnings = warnings.length > 0;
   return (
-    <li aria-label={`Node ${name}`} className="border-t-2 border-accent">
+    <li aria-label={`Host ${name}`} className="border-t-2 border-accent">
       <div className={`${TRUNK_CLASSES} -translate-y-full`} />
       <div className="flex flex-col items-center px-3 pb-3">
         <div className={`h-5 border-l-2 ${hasWarnings ? 'border-dashed border-warning' : 'border-accent'}`} />

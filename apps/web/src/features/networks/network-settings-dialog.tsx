@@ -17,7 +17,7 @@ type Props = { readonly network: Network; readonly onClose: () => void };
 
 const EFFECTS = {
   overlay:
-    'DNS servers outside the network apply immediately. Guests receive the other settings when they renew their DHCP leases.',
+    'DNS servers outside the network apply immediately. Guests receive the other settings when they renew their addresses.',
   bridge: 'A VM receives the settings when it is next started or rebooted.',
 };
 

@@ -245,7 +245,7 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
           Any newer data is moved to the set-aside directory. You can switch back to that data until the next restore.
         </li>
         <li>
-          VMs, images, nodes and settings keep their current state. So does everything that needs a decision, unless you
+          VMs, images, hosts and settings keep their current state. So does everything that needs a decision, unless you
           roll it back in the review that follows.
         </li>
         <li>All sessions are revoked. Current passwords stay valid, and revoked credentials stay revoked.</li>

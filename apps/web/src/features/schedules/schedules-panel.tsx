@@ -85,11 +85,7 @@ export const SchedulesPanel = () => {
           isEmpty={schedules.length === 0}
           loadMoreLabel="Show more schedules"
           empty={
-            search !== '' ? (
-              <NothingFound search={search} />
-            ) : (
-              <Empty icon={CalendarClock} title="No schedules yet" />
-            )
+            search !== '' ? <NothingFound search={search} /> : <Empty icon={CalendarClock} title="No schedules yet" />
           }
         >
           <ul aria-label="Schedules" className="divide-y divide-line">

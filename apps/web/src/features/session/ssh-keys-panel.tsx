@@ -32,7 +32,17 @@ export const SshKeysPanel = () => {
     </Button>
   );
   return (
-    <Panel title="SSH keys" note={<Help topic="SSH keys" text="Your new VMs get these keys unless you specify other keys. Deleting a key does not change existing VMs." />} actions={addButton} flush>
+    <Panel
+      title="SSH keys"
+      note={
+        <Help
+          topic="SSH keys"
+          text="Your new VMs get these keys unless you specify other keys. Deleting a key does not change existing VMs."
+        />
+      }
+      actions={addButton}
+      flush
+    >
       <div className="p-4 empty:hidden">
         <ComputeFailure failure={remove.failure} errorTitle="Failed to delete the SSH key" />
       </div>

@@ -86,7 +86,7 @@ const FIELDS: Readonly<Record<SettingKey, SettingField>> = {
   'files.quota_bytes': { label: 'Space for files', unit: 'size', help: 'The total size of the files on each host.' },
   'files.max_bytes': { label: 'Largest file', unit: 'size', help: 'The maximum size of one file.' },
   'kv.quota_bytes': { label: 'Space for keys', unit: 'size', help: 'The total size of all keys and values.' },
-  'maintenance.auto_defragment': { label: 'Defragment the database automatically' },
+  'maintenance.auto_defragment': { label: 'Automatic defragmentation' },
   'workers.http_secret': { label: 'Signing key for HTTP jobs' },
 };
 

@@ -217,7 +217,7 @@ const ImageActions = ({ image, onTogglePublic, onCopy, onDelete }: ImageActionsP
   const canShare = hasProjects && !isMember && project === DEFAULT_PROJECT;
   const isVisible = canViewProject(useRoles(), project);
   const copyAction = {
-    label: 'Copy to a node…',
+    label: 'Copy to a host…',
     disabledReason:
       disabledReasonFor('operator') ?? (image.status.phase === 'ready' ? null : 'The image is not ready.'),
     onSelect: onCopy,

@@ -3,7 +3,7 @@
 import type { Vm } from '@quorate/core/api/vms';
 import { describeRunningJob } from '@quorate/core/tasks/job-titles';
 import { Lock, Monitor } from 'lucide-react';
-import { type ReactNode, useState } from 'react';
+import { type ReactNode, useEffect, useState } from 'react';
 import { JobNotice, LINK_CLASSES } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { HostLink } from '../../components/host-link';
@@ -22,7 +22,7 @@ import { VmBackupsPanel } from './backups/vm-backups-panel';
 import { ConsolePanel } from './console-panel';
 import type { CreatedVm } from './create-vm-page';
 import { useVm } from './use-vm';
-import { useVmActions } from './vm-actions';
+import { useVmActions, type VmActions } from './vm-actions';
 import { VmActivityPanel } from './vm-activity-panel';
 import { VmNotices } from './vm-notices';
 import { VmPlacementPanels } from './vm-placement-panels';
@@ -44,6 +44,20 @@ const TABS = [
 /** The actions that are buttons. The remaining actions are in the menu. */
 const BUTTON_ACTIONS = ['start', 'resume', 'shutdown', 'reboot', 'migrate', 'backUp'];
 
+/** The actions that `?do=` can open. Each has a dialog, so that a link never changes the VM. */
+const LINKED_ACTIONS = ['shutdown', 'reboot', 'migrate'] as const;
+
+const useLinkedAction = (vm: Vm | undefined, actions: VmActions): void => {
+  const [params, updateQuery] = useQueryParams();
+  const linked = LINKED_ACTIONS.find((action) => action === params.get('do'));
+  useEffect(() => {
+    if (vm === undefined || linked === undefined) return;
+    updateQuery({ do: null });
+    const action = actions.getAction(vm, linked);
+    if (action.disabledReason === null) action.onSelect();
+  });
+};
+
 type VmViewProps = {
   readonly name: string;
   /** The details of the creation if the user has just created this VM, otherwise null. */
@@ -59,6 +73,7 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
   const isMissing = query.data === null;
   const vm = query.data ?? undefined;
   const actions = useVmActions(vm ? [vm] : []);
+  useLinkedAction(vm, actions);
   const isMember = useIsMember();
   const tabs = TABS.filter(([tabId]) => !isMember || tabId !== 'placement');
   const isWindow = searchParams.has('window');

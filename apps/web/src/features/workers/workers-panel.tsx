@@ -71,11 +71,11 @@ const WorkerTable = ({ workers }: { readonly workers: readonly Worker[] }) => (
     columns={[
       {
         header: 'Name',
+        truncate: 'normal',
         cell: (worker) => (
-          <>
-            <span className="block font-medium wrap-anywhere">{worker.name}</span>
-            <span className="font-mono text-xs wrap-anywhere text-faint">{worker.id}</span>
-          </>
+          <span title={worker.id} className="font-medium">
+            {worker.name}
+          </span>
         ),
         sortValue: (worker) => worker.name,
       },
@@ -103,7 +103,7 @@ const WorkerTable = ({ workers }: { readonly workers: readonly Worker[] }) => (
         isDescendingFirst: true,
       },
       {
-        header: 'Lease',
+        header: 'Timeout',
         align: 'right',
         cell: (worker) =>
           worker.leaseSeconds === null ? <span className="text-faint">Default</span> : `${worker.leaseSeconds} s`,

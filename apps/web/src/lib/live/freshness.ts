@@ -36,8 +36,8 @@ export const getReadBlockedReason = (status: ClusterStatus): string | null =>
 export const getWriteBlockedReason = (status: ClusterStatus): string | null => {
   if (!status.quorum.hasQuorum && isRestoring(status))
     return 'A cluster restore is in progress. The cluster is read-only for a few seconds.';
-  if (!status.quorum.hasQuorum) return 'This replica has no quorum and is read-only until more voters are reachable.';
+  if (!status.quorum.hasQuorum) return 'This host has no quorum and is read-only until more voters are reachable.';
   if (status.servedBy.role === 'learner')
-    return 'This replica is a learner and cannot accept changes yet. Open the dashboard on a voter.';
+    return 'This host is a learner and cannot accept changes yet. Open the dashboard on a voter.';
   return null;
 };

@@ -63,7 +63,7 @@ export const coordinateRestore = async (
       deps.participant.waitUntilPrepared(),
       ...(operation.kind === 'restore' ? [createSafetyBackup()] : []),
     ]);
-    await deps.journal.note(operation.id, 'all replicas are prepared');
+    await deps.journal.note(operation.id, 'all control plane hosts are prepared');
     const localProgress = deps.participant.progress(operation.id);
     if (localProgress.phase !== 'prepared')
       throw new AppError('RESTORE_REFUSED', {
@@ -92,7 +92,7 @@ export const coordinateRestore = async (
     );
   deps.failpoint('restore:decided');
   await deps.journal.advance(operation.id, 'committed', {
-    text: 'committed: all replicas will switch to the restored data',
+    text: 'committed: all control plane hosts will switch to the restored data',
   });
   // Wait only briefly for an unresponsive replica, because the others may need this replica to switch too before they
   // can serve the restored data.
@@ -148,12 +148,12 @@ const prepareReplica = async (
     if (response !== null && response.phase !== 'preparing') break;
     if (clock.monotonic() > deadline) throw replicaError('timed out while preparing the restore');
     if (clock.monotonic() - lastResponseAtMs > UNRESPONSIVE_TIMEOUT_MS)
-      throw replicaError('the replica is not responding');
+      throw replicaError('the host is not responding');
     await clock.sleep(POLL_INTERVAL_MS, signal);
   }
   if (lastProgress?.phase !== 'prepared')
     throw replicaError(
-      lastProgress?.reason ?? `the replica is not prepared (restore phase: ${lastProgress?.phase ?? 'unknown'})`,
+      lastProgress?.reason ?? `the host is not prepared (restore phase: ${lastProgress?.phase ?? 'unknown'})`,
     );
   await deps.journal.note(operation.id, `${other.name} is prepared`);
 };

@@ -125,10 +125,10 @@ export const createParticipant = (deps: ParticipantDeps) => {
     if (current?.operation.id === id && isCommitted(current.phase)) return;
     if (current?.operation.id !== id || current.phase !== 'prepared')
       throw new AppError('CONFLICT', {
-        message: `replica ${deps.selfName} is not prepared for restore ${id}`,
+        message: `host ${deps.selfName} is not prepared for restore ${id}`,
         data: { id, phase: current?.phase ?? null },
       });
-    await journal.advance(id, 'committed', { text: 'committed: this replica will switch to the restored data' });
+    await journal.advance(id, 'committed', { text: 'committed: this host will switch to the restored data' });
     deps.restartSoon();
   };
 
@@ -149,7 +149,7 @@ export const createParticipant = (deps: ParticipantDeps) => {
    */
   const rollBack = async (id: string, reason: string): Promise<void> => {
     await journal.advance(id, 'returning', {
-      text: 'rolling back because the other replicas aborted the restore',
+      text: 'rolling back because the other hosts aborted the restore',
       reason,
     });
     deps.restartSoon();
@@ -172,15 +172,15 @@ const assertCanParticipate = (
   const rejection = (message: string, data: Record<string, unknown> = {}) =>
     new AppError('RESTORE_REFUSED', { message: `${selfName}: ${message}`, data });
   if (current !== null && isRestoreInProgress(current))
-    throw rejection(`restore ${current.operation.id} has not finished on this replica`, {
+    throw rejection(`restore ${current.operation.id} has not finished on this host`, {
       inProgress: current.operation.id,
     });
   if (operation.fromGeneration !== generation)
     throw rejection(
-      `this replica is at generation ${generation}, but the restore was planned for generation ${operation.fromGeneration}`,
+      `this host is at generation ${generation}, but the restore was planned for generation ${operation.fromGeneration}`,
     );
   if (!operation.voters.some(({ name }) => name === selfName))
-    throw rejection('this replica is not one of the voters that take part in the restore');
+    throw rejection('this host is not one of the voters that take part in the restore');
 };
 
 const prepareWithRetries = async (deps: ParticipantDeps, operation: RestoreOperation): Promise<void> => {
@@ -201,7 +201,7 @@ const prepareData = async (deps: ParticipantDeps, operation: RestoreOperation): 
   if (operation.kind === 'undo') {
     if (operation.undoes === null || !(await hasPreviousData(etcdDir, operation.undoes)))
       throw new AppError('RESTORE_REFUSED', {
-        message: `the data from before restore ${operation.undoes ?? ''} is no longer on this replica`,
+        message: `the data from before restore ${operation.undoes ?? ''} is no longer on this host`,
       });
     return journal.advance(id, 'prepared', { text: 'prepared: the data from before the restore is available' });
   }

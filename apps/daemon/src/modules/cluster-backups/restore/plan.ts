@@ -121,12 +121,12 @@ const estimateWorkBytes = ({ sizeBytes, encoding }: Pick<StoredSnapshot, 'sizeBy
   encoding === null ? sizeBytes : encoding.plainSizeBytes + Math.ceil(sizeBytes / 2);
 
 const CONSEQUENCES = [
-  'The key-value store, file names, queues and jobs return to the backup. VMs, images, nodes and settings keep their newer state. So do projects, pools, network rules, schedules and alert channels, unless you roll them back in the review.',
-  'Each replica keeps the current data until the next restore, so you can revert with "quorate cluster restore undo". Events and the audit log are preserved.',
+  'The key-value store, file names, queues and jobs return to the backup. VMs, images, hosts and settings keep their newer state. So do projects, pools, network rules, schedules and alert channels, unless you roll them back in the review.',
+  'Each control plane host keeps the current data until the next restore, so you can revert with "quorate cluster restore undo". Events and the audit log are preserved.',
   'All users are signed out and must sign in with their current passwords and two-factor settings. Users, roles, tokens and keys that were added after the backup are removed. Those that were deleted or revoked after the backup stay revoked.',
-  'The cluster is on hold until every node has reported. If something needs a decision, the hold lasts until an administrator runs "quorate cluster restore accept". Running VMs are not affected.',
-  'Webhooks and commands that were unfinished when the backup was created are canceled, unless you choose to run them again. Other running jobs count as lost attempts. Replica joins and removals that were in progress are discarded.',
-  'Writes are unavailable for a few seconds while the replicas switch to the restored data.',
+  'The cluster is on hold until every host has reported. If something needs a decision, the hold lasts until an administrator runs "quorate cluster restore accept". Running VMs are not affected.',
+  'Webhooks and commands that were unfinished when the backup was created are canceled, unless you choose to run them again. Other running jobs count as lost attempts. Host joins and removals that were in progress are discarded.',
+  'Writes are unavailable for a few seconds while the hosts switch to the restored data.',
 ];
 
 /** Reads the manifest next to a snapshot file. Returns null if the manifest is missing or invalid. */
@@ -171,7 +171,7 @@ const checkFile = ({
     ];
   const checksumCheck = clusterCheck('file', passed("the snapshot's embedded SHA-256 checksum is valid"));
   const notVerifiedDetail =
-    'the backup has not been verified yet; every replica will run a test restore before any data is changed';
+    'the backup has not been verified yet; every control plane host will run a test restore before any data is changed';
   if (verification === null)
     return [
       checksumCheck,
@@ -208,7 +208,7 @@ const checkStorageVersion = (storageVersion: string | null, { versions }: Restor
           'etcd',
           failed(
             `the backup contains etcd ${storageVersion} data, which etcd ${versions.etcd} cannot read`,
-            `Install etcd ${storageVersion} on every replica first, or use an older backup.`,
+            `Install etcd ${storageVersion} on every control plane host first, or use an older backup.`,
           ),
         ),
       ]
@@ -243,7 +243,7 @@ const checkCa = (local: RestoreReadiness, { manifest, verification }: Evidence):
     'ca',
     failed(
       `the backup belongs to another cluster: it contains a different CA (${fingerprint})`,
-      'Restore the backup to a new replica with "quorated restore --from".',
+      'Restore the backup to a new host with "quorated restore --from".',
     ),
   );
 };
@@ -259,11 +259,11 @@ const checkCluster = (deps: PlanDeps): Check[] => [
         ),
       ),
   deps.joins() === 0
-    ? clusterCheck('joins', passed('no replica is joining'))
+    ? clusterCheck('joins', passed('no host is joining'))
     : clusterCheck(
         'joins',
         failed(
-          'a replica is still joining the cluster',
+          'a host is still joining the cluster',
           'Wait until the learner is promoted to a voter, or remove the learner.',
         ),
       ),
@@ -280,19 +280,13 @@ const checkMember = async (
   // A standby does not take part. After the restore, it detects the newer generation and requests to rejoin.
   if (role === 'standby')
     return name === deps.selfName
-      ? [
-          failedReplicaCheck(
-            name,
-            'a standby replica cannot coordinate a restore',
-            'Send the restore request to a voter.',
-          ),
-        ]
+      ? [failedReplicaCheck(name, 'a standby host cannot coordinate a restore', 'Send the restore request to a voter.')]
       : [];
   if (role !== 'voter')
     return [
       failedReplicaCheck(
         name,
-        'the replica is still a learner',
+        'the host is still a learner',
         'Wait until the learner is promoted to a voter, or remove the learner.',
       ),
     ];
@@ -301,7 +295,7 @@ const checkMember = async (
     return [
       failedReplicaCheck(
         name,
-        "the replica's address is unknown",
+        "the host's address is unknown",
         `Start ${name}. Every voter must take part in the restore.`,
       ),
     ];
@@ -310,7 +304,7 @@ const checkMember = async (
     (error: unknown) => [
       failedReplicaCheck(
         name,
-        `the replica is not responding: ${toAppError(error).message}`,
+        `the host is not responding: ${toAppError(error).message}`,
         `Start ${name}, or remove it from the cluster. Every voter must take part in the restore.`,
       ),
     ],

@@ -41,11 +41,11 @@ type Source = { readonly id: string; readonly read: () => Promise<{ target: Data
 /** The failed checks with which a comparison is impossible. */
 const BLOCKING_CHECKS = ['file', 'ca', 'quorum'];
 const UNDO_CONSEQUENCES = [
-  'Every replica returns to the data that it had before. The newer data is moved to the set-aside directory, and you can switch back to it until the next restore.',
-  'VMs, images, nodes and settings keep their current state. So does everything that needs a decision, including what you rolled back after the restore, unless you roll it back in the review of the undo.',
+  'Every control plane host returns to the data that it had before. The newer data is moved to the set-aside directory, and you can switch back to it until the next restore.',
+  'VMs, images, hosts and settings keep their current state. So does everything that needs a decision, including what you rolled back after the restore, unless you roll it back in the review of the undo.',
   'All users are signed out and must sign in with their current passwords and two-factor settings. Credentials that were deleted or revoked since the restore stay revoked.',
-  'The cluster is on hold until every node has reported. If something needs a decision, the hold lasts until an administrator runs "quorate cluster restore accept".',
-  'Writes are unavailable for a few seconds while the replicas restart.',
+  'The cluster is on hold until every host has reported. If something needs a decision, the hold lasts until an administrator runs "quorate cluster restore accept".',
+  'Writes are unavailable for a few seconds while Quorate restarts.',
 ];
 
 const toPreview = async ({ summary, changes }: Comparison, page: PageOptions): Promise<RestorePreview> => ({
@@ -102,7 +102,7 @@ export const createPreviews = (deps: PreviewDeps) => {
     const record = journal.current();
     if (record?.operation.id !== id || !(await canUndoRestore(deps, record)))
       throw new AppError('RESTORE_REFUSED', {
-        message: `replica ${deps.selfName} cannot undo restore ${id}: the previous data is no longer available, or the restore never finished`,
+        message: `host ${deps.selfName} cannot undo restore ${id}: the previous data is no longer available, or the restore never finished`,
       });
     const database = memberDatabasePath(setAsideDirPath(etcdDir, id));
     return compare(

@@ -26,49 +26,49 @@ export const checkReplicaReadiness = (
   const { name } = replica;
   const results: (Problem | null)[] = [
     replica.isLearner
-      ? ['the replica is still a learner', 'Wait until the learner is promoted to a voter, or remove the learner.']
+      ? ['the host is still a learner', 'Wait until the learner is promoted to a voter, or remove the learner.']
       : null,
     replica.generation === coordinator.generation
       ? null
       : [
-          `the replica is at generation ${replica.generation}, but the cluster is at generation ${coordinator.generation}`,
-          `Join ${name} to the cluster again. The replica was offline during a previous restore.`,
+          `the host is at generation ${replica.generation}, but the cluster is at generation ${coordinator.generation}`,
+          `Join ${name} to the cluster again. The host was offline during a previous restore.`,
         ],
     replica.caFingerprint === coordinator.caFingerprint
       ? null
       : [
-          'the replica has a different CA certificate on disk',
-          `Copy this cluster's ca/ca.crt to ${name} and restart the replica, or join the replica again.`,
+          'the host has a different CA certificate on disk',
+          `Copy this cluster's ca/ca.crt to ${name} and restart quorated, or join the host again.`,
         ],
     replica.hasCaKey
       ? null
       : [
-          'the replica does not have the CA private key, which it needs to issue new certificates after the restore',
-          `Restart ${name}. The replica fetches the key from another voter at startup.`,
+          'the host does not have the CA private key, which it needs to issue new certificates after the restore',
+          `Restart ${name}. The host fetches the key from another voter at startup.`,
         ],
     replica.clusterKeyId !== null && replica.clusterKeyId === coordinator.clusterKeyId
       ? null
       : [
-          'the cluster key on the replica is missing or different',
-          `Restart ${name}. The replica fetches the key from another voter at startup.`,
+          'the cluster key on the host is missing or different',
+          `Restart ${name}. The host fetches the key from another voter at startup.`,
         ],
     replica.freeBytes >= requiredBytes
       ? null
       : [
-          `the replica's etcd data directory has ${toMiB(replica.freeBytes)} MiB free (excluding reserved space), but ${toMiB(requiredBytes)} MiB is required`,
+          `the host's etcd data directory has ${toMiB(replica.freeBytes)} MiB free (excluding reserved space), but ${toMiB(requiredBytes)} MiB is required`,
           `Free up ${toMiB(requiredBytes - replica.freeBytes)} MiB on ${name}. The previous data is kept alongside the restored data.`,
         ],
     replica.versions.etcd === coordinator.versions.etcd
       ? null
       : [
-          `the replica runs etcd ${replica.versions.etcd}, but the coordinating replica runs ${coordinator.versions.etcd}`,
-          'Upgrade all replicas to the same etcd version.',
+          `the host runs etcd ${replica.versions.etcd}, but the coordinating host runs ${coordinator.versions.etcd}`,
+          'Upgrade all control plane hosts to the same etcd version.',
         ],
     replica.versions.quorate === coordinator.versions.quorate
       ? null
       : [
-          `the replica runs Quorate ${replica.versions.quorate}, but the coordinating replica runs ${coordinator.versions.quorate}`,
-          'Upgrade all replicas to the same Quorate version.',
+          `the host runs Quorate ${replica.versions.quorate}, but the coordinating host runs ${coordinator.versions.quorate}`,
+          'Upgrade all control plane hosts to the same Quorate version.',
         ],
     replica.problem === null
       ? null
@@ -76,14 +76,14 @@ export const checkReplicaReadiness = (
     replica.inProgress === null
       ? null
       : [
-          `the replica has not finished restore ${replica.inProgress}`,
+          `the host has not finished restore ${replica.inProgress}`,
           'Wait for that restore to finish (see "quorate cluster restore status"), or abort it with "quorate cluster restore undo --abort".',
         ],
   ];
   const problems = results.filter((problem) => problem !== null);
   if (problems.length > 0)
     return problems.map(([detail, fix]) => ({ id: 'replica', host: name, ...failed(detail, fix) }));
-  const detail = `the replica is reachable, has matching CA, keys and versions, and has ${formatBytes(replica.freeBytes)} free`;
+  const detail = `the host is reachable, has matching CA, keys and versions, and has ${formatBytes(replica.freeBytes)} free`;
   return [{ id: 'replica', host: name, ...passed(detail) }];
 };
 

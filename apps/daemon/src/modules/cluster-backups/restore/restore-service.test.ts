@@ -189,19 +189,19 @@ describe('a restore request', () => {
     latest = latest && { ...latest, atMs: latest.atMs - 20_000 };
     expect(await other.status(signal)).toMatchObject({
       restore: null,
-      refused: { id: makeRequest().id, reason: 'the coordinating replica n0 is not responding' },
+      refused: { id: makeRequest().id, reason: 'the coordinating host n0 is not responding' },
     });
-    await expect(apply(other)).rejects.toMatchObject({ message: 'the coordinating replica n0 is not responding' });
+    await expect(apply(other)).rejects.toMatchObject({ message: 'the coordinating host n0 is not responding' });
   });
 
   it('that was rejected is rejected again, and the rejection is reported for an hour', async () => {
     const service = await createService('n0');
     await expect(apply(service)).rejects.toMatchObject({
       code: 'RESTORE_REFUSED',
-      message: expect.stringContaining('n1: the replica is not responding'),
+      message: expect.stringContaining('n1: the host is not responding'),
     });
     await expect(apply(await createService('n1'))).rejects.toMatchObject({
-      message: expect.stringContaining('n1: the replica is not responding'),
+      message: expect.stringContaining('n1: the host is not responding'),
     });
     expect((await service.status(signal)).refused?.reason).toContain('is not responding');
     clockOffsetHours = 2;
@@ -214,7 +214,7 @@ describe('a restore request', () => {
     const restarted = await createService('n0');
     await createService('n1');
     expect((await restarted.status(signal)).refused?.reason).toBe(
-      'the coordinating replica n0 was interrupted before any data was changed',
+      'the coordinating host n0 was interrupted before any data was changed',
     );
     expect(await apply(restarted, makeRequest('b'))).toEqual({ id: makeRequest('b').id });
   });

@@ -143,7 +143,7 @@ export const createRestoreService = (deps: RestoreServiceDeps) => {
       for await (const reason of context.leftBehindReason.watch(signal))
         if (reason !== null)
           return new AppError('DATA_DIR_CORRUPT', {
-            message: `etcd cannot start with the restored data on this replica, and ${reason}`,
+            message: `etcd cannot start with the restored data on this host, and ${reason}`,
             cause: error,
             data: error.data,
           });
@@ -166,8 +166,8 @@ const handleOrder = async (
     order.order === 'prepare' ? order.operation.coordinator : journal.current()?.operation.coordinator;
   if (coordinator !== from.memberName)
     throw new AppError('FORBIDDEN', {
-      message: `replica ${from.memberName} is not the coordinator of restore ${id}`,
-      hint: 'Only the replica that received the restore request can coordinate the restore.',
+      message: `host ${from.memberName} is not the coordinator of restore ${id}`,
+      hint: 'Only the host that received the restore request can coordinate the restore.',
     });
   if (order.order === 'prepare') await participant.prepare(order.operation);
   else if (order.order === 'commit') await participant.commit(id);
@@ -184,7 +184,7 @@ const getSnapshotToServe = ({ journal, selfName, getSnapshotPath }: RestoreServi
     isRestoreInProgress(record)
   )
     return getSnapshotPath(record.operation.source.name);
-  throw new AppError('NOT_FOUND', { message: `restore ${id} is not in progress on this replica` });
+  throw new AppError('NOT_FOUND', { message: `restore ${id} is not in progress on this host` });
 };
 
 const toRejectedStatus = ({ operation, reason }: RestoreRecord): RestoreStatusOutput['refused'] => ({
@@ -209,7 +209,7 @@ const abort = async (
   const local = context.journal.current();
   const record = local?.operation.id === id ? local : await findUnjournaledRequest(context, signal);
   if (record?.operation.id !== id)
-    throw new AppError('NOT_FOUND', { message: `restore ${id} is not in progress on this replica` });
+    throw new AppError('NOT_FOUND', { message: `restore ${id} is not in progress on this host` });
   if (record.phase === 'aborted' || record.phase === 'returning') return;
   const alreadyCommittedError = (source: string) =>
     new AppError('RESTORE_REFUSED', {

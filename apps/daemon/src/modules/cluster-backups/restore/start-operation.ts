@@ -81,7 +81,7 @@ export const startUndo = async (
       if (record?.operation.id === id && (await canUndoRestore(context, record)))
         return { ...record.operation, kind: 'undo', undoes: id, source: null, undoesUnreviewed: false };
       throw new AppError('RESTORE_REFUSED', {
-        message: `replica ${context.selfName} cannot undo restore ${id}: the previous data is no longer available, or the restore never finished`,
+        message: `host ${context.selfName} cannot undo restore ${id}: the previous data is no longer available, or the restore never finished`,
       });
     },
   });
@@ -308,10 +308,10 @@ const abortIfAbandoned = async (
     return abortRequest(
       context,
       outcomeRecord,
-      `the coordinating replica ${coordinator} was interrupted before any data was changed`,
+      `the coordinating host ${coordinator} was interrupted before any data was changed`,
     );
   if (phase !== 'silent' || context.clock.now() - outcomeRecord.atMs < COORDINATOR_TIMEOUT_MS) return outcomeRecord;
-  return abortRequest(context, outcomeRecord, `the coordinating replica ${coordinator} is not responding`);
+  return abortRequest(context, outcomeRecord, `the coordinating host ${coordinator} is not responding`);
 };
 
 const fetchCoordinatorPhase = async (

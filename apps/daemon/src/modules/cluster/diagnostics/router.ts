@@ -66,7 +66,7 @@ export const diagnosticsRouter = t.router({
       const { replica: host, ...query } = input;
       if (query.source === 'agent') {
         const agentLog = await nodes.readLog(host, query, signal);
-        if (agentLog === null) throw new AppError('NOT_FOUND', { message: `${host} is not a node` });
+        if (agentLog === null) throw new AppError('NOT_FOUND', { message: `${host} does not run VMs` });
         return agentLog;
       }
       const mayBeNode = query.source === 'daemon' && !cluster.status().members.some(({ name }) => name === host);

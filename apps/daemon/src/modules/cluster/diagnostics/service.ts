@@ -51,15 +51,14 @@ export const createDiagnosticsService = (context: DiagnosticsContext, { logTail,
     call: { path: string; body: unknown; schema: S; signal: AbortSignal },
   ) => {
     try {
-      if (replicaUrl === null)
-        throw new AppError('DAEMON_UNREACHABLE', { message: "the replica's address is unknown" });
+      if (replicaUrl === null) throw new AppError('DAEMON_UNREACHABLE', { message: "the host's address is unknown" });
       return await client().call({ ...call, url: replicaUrl, method: 'POST', timeoutMs: REQUEST_TIMEOUT_MS });
     } catch (error) {
       call.signal.throwIfAborted();
       // Do not pass on the original error code. A client would blame this replica and fail over to another one.
       throw new AppError('HOST_UNREACHABLE', {
-        message: `replica ${name} is not responding: ${toAppError(error).message}`,
-        hint: 'Run "journalctl -u quorated" on the host of that replica.',
+        message: `host ${name} is not responding: ${toAppError(error).message}`,
+        hint: 'Run "journalctl -u quorated" on that host.',
         cause: error,
       });
     }

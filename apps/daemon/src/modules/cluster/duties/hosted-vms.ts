@@ -68,7 +68,7 @@ export const createHostChecks = (
     const vms = (await listHostedVms(member.name, signal)).filter(({ ha, isStale }) => ha && !isStale);
     if (vms.length > 0)
       throw new AppError('DOWNTIME_NOT_ALLOWED', {
-        message: `${member.name} runs ${formatHostedVms(vms)} with high availability, which would be powered off when the replica leaves the cluster`,
+        message: `${member.name} runs ${formatHostedVms(vms)} with high availability, which would be powered off when the host leaves the cluster`,
         hint: `Run "quorate host maintenance --vms-only ${member.name}" first.`,
       });
   },

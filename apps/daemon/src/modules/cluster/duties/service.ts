@@ -93,7 +93,7 @@ export const createDutiesService = (
         );
         return isSame
           ? null
-          : { duties, type: 'member.changed', detail: `Changed by ${mutation.actor.name}: the replica ${description}` };
+          : { duties, type: 'member.changed', detail: `Changed by ${mutation.actor.name}: the host ${description}` };
       };
       return applyChange(member, decide, mutation);
     },

@@ -30,7 +30,7 @@ const SLOW_MS = 1_000;
 const READY_CHECK_MS = 5_000;
 /** While a read is outstanding, etcd is asked this often whether it still has a leader. */
 const LEADER_CHECK_MS = 250;
-const TOO_SLOW = `etcd on this replica is too slow: it did not confirm a read within ${READY_CHECK_MS / 1_000} s`;
+const TOO_SLOW = `etcd on this host is too slow: it did not confirm a read within ${READY_CHECK_MS / 1_000} s`;
 const NO_LEADER = 'the cluster has no leader';
 
 type ReadinessContext = Pick<ServiceContext, 'isServing'> & {
@@ -70,7 +70,7 @@ const runChecks = async (
   const getStatus = () =>
     etcd
       .status({ signal, timeoutMs: READY_CHECK_MS })
-      .catch((error: unknown) => (isAppError(error, 'TIMEOUT') ? TOO_SLOW : 'etcd on this replica is not responding'));
+      .catch((error: unknown) => (isAppError(error, 'TIMEOUT') ? TOO_SLOW : 'etcd on this host is not responding'));
   const confirmedRead = stores.ca.confirm(withTimeout(signal, READY_CHECK_MS)).catch(explainFailedRead);
   const active = isActive(signal).catch(() => false);
   const status = await getStatus();
@@ -85,7 +85,7 @@ const runChecks = async (
   if (typeof status === 'string') return notReady(status);
   const isStandby = observer.feed.get().members.some(({ isSelf, role }) => isSelf && role === 'standby');
   if (status.isLearner && !isStandby)
-    return notReady('this replica is a learner and is still catching up', { hasQuorum: status.leaderId !== 0n });
+    return notReady('this host is a learner and is still catching up', { hasQuorum: status.leaderId !== 0n });
   if (status.leaderId === 0n) return notReady(NO_LEADER);
   const term = await Promise.race([confirmedRead, waitForLeaderLoss(getStatus, signal)]);
   if (typeof term === 'string') return notReady(term);
@@ -96,8 +96,8 @@ const runChecks = async (
     typeof currentStatus !== 'string' &&
     currentStatus.leaderId === status.memberId &&
     !isTransferringLeadership(observer.feed.get().members);
-  if (!isServing()) return notReady('this replica is still starting', { hasQuorum: true });
-  if (isStopping()) return notReady('this replica is stopping', { hasQuorum: true });
+  if (!isServing()) return notReady('this host is still starting', { hasQuorum: true });
+  if (isStopping()) return notReady('this host is stopping', { hasQuorum: true });
   const blocked = access.getBlockReason();
   if (blocked !== null) return notReady(`${blocked.message}. ${blocked.hint}`, { hasQuorum: true });
   const tookMs = systemClock.monotonic() - startedAtMs;

@@ -79,7 +79,7 @@ export const waitForDuplicateToStop = async (
       return suspension.reportDuplicate(previousUrl);
     if (attempt === 0)
       report(
-        `another host at ${previousUrl} has the same identity as this replica, so one of the two hosts is a clone. etcd will start on this host after the other host stops. To add this host as a separate replica, run: quorated join --force`,
+        `another host at ${previousUrl} has the same identity as this host, so one of the two hosts is a clone. etcd will start on this host after the other host stops. To add this host as a separate host, run: quorated join --force`,
       );
     await systemClock.sleep(DUPLICATE_POLL_INTERVAL_MS, signal);
   }

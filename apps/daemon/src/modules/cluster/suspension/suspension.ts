@@ -146,7 +146,7 @@ export const createSuspensionService = (deps: SuspensionDeps) => {
         await reportCompetingCluster(
           {
             place: '',
-            message: `another host at ${duplicateUrl} has the same identity as this replica`,
+            message: `another host at ${duplicateUrl} has the same identity as this host`,
             isOlder: true,
           },
           signal,
@@ -197,7 +197,7 @@ const toStatus = (state: SuspensionState | null, localId: string): SuspensionSta
   const localMove = moved.find(({ memberId }) => memberId === localId);
   const moveHold = localMove && {
     reason: 'moved' as const,
-    message: `replica ${localMove.name} is running on a different host than before`,
+    message: `host ${localMove.name} is running on different hardware than before`,
     sinceMs: localMove.atMs,
   };
   return { hold: record?.hold ?? moveHold ?? null, contested: record?.contested ?? null };

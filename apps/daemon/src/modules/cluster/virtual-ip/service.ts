@@ -279,5 +279,5 @@ const shouldDeferToOthers = ({ observer }: VirtualIpContext): boolean => {
 
 const describeActivation = (addresses: readonly string[]): string =>
   addresses.length === 0
-    ? 'This replica is now the active replica'
-    : `This replica now holds the virtual IP ${addresses.join(', ')}`;
+    ? 'This host is now the active host'
+    : `This host now holds the virtual IP ${addresses.join(', ')}`;
