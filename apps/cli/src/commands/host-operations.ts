@@ -9,7 +9,7 @@ import {
   nameHostOperation,
   PlanHostOperationInputSchema,
 } from '@quorate/core/api/host-operations';
-import { ListHostsOutputSchema, ListHostUpdatesOutputSchema, NamedHostSchema } from '@quorate/core/api/hosts';
+import { ListHostsOutputSchema, ListHostUpdatesOutputSchema, NamedHostSchema, EndHostMaintenanceOutputSchema } from '@quorate/core/api/hosts';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
 import { listDowntime } from '@quorate/core/vms/downtime';
@@ -93,24 +93,30 @@ const startMaintenanceCommand: CommandFactory = (run) =>
     ).argument('<host>', 'name of the host'),
   ).action(run(start('maintenance')));
 
+const findHostInMaintenance = async (session: Session): Promise<string> => {
+  const { id, state, subject } = await readTask(session, 'host.maintenance');
+  if (state === 'paused' && subject !== null) return subject.name;
+  throw new AppError('CONFLICT', {
+    message: 'no host is in maintenance',
+    hint: `Run "quorate task show ${id}" to see the latest maintenance, or name the host.`,
+  });
+};
+
 const endMaintenanceCommand: CommandFactory = (run) =>
-  defineCommand('--end', 'Wait until the host in maintenance is healthy, and return its VMs.', [
-    'quorate host maintenance --end',
+  defineCommand('--end', 'Wait until a host in maintenance is healthy, return its VMs, and let it get new VMs again.', [
+    'quorate host maintenance n2 --end',
   ])
+    .argument('[host]', 'name of the host (default: the host that is in maintenance)')
     .option(...NO_WAIT_OPERATION)
     .action(
-      run(async (session, options: Options) => {
-        const { id, state } = await readTask(session, 'host.maintenance');
-        if (state !== 'paused')
-          throw new AppError('CONFLICT', {
-            message: 'no host is in maintenance',
-            hint: `Run "quorate task show ${id}" to see the latest maintenance.`,
-          });
-        await followOperation(
-          session,
-          await requestTask(session, (api, call) => api.tasks.resume.mutate({ id }, call)),
-          options,
+      run(async (session, options: Options, [host]) => {
+        const name = host ?? (await findHostInMaintenance(session));
+        const input = validateInput(NamedHostSchema, { name }, 'host maintenance');
+        const result = await (await session.connect()).request(EndHostMaintenanceOutputSchema, (api, call) =>
+          api.hosts.endMaintenance.mutate(input, call),
         );
+        if (result.task === null) return printResult(session, result, () => `Host ${name} is in service.\n`);
+        await followOperation(session, result.task, options);
       }),
     );
 

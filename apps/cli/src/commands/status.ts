@@ -9,10 +9,9 @@ import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { toSafetyVerdict } from '@quorate/core/safety/describe-safety';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import { formatProblems } from '../view/incident';
-import { formatSafety, formatVerdict } from '../view/safety';
-import { formatClusterStatus } from '../view/status';
-import { formatKeyValues } from '../view/table';
+import { formatProblems, summarizeProblems } from '../view/incident';
+import { formatGaps, formatHosts, formatVerdict, summarizeGaps } from '../view/safety';
+import { formatKeyValues, type DisplayOptions } from '../view/table';
 import { type CommandFactory, defineCommand, ExitStatus, printResult } from './command';
 import { MAX_PAGE_SIZE } from './paging';
 import { watchByPolling } from './watch';
@@ -52,7 +51,7 @@ const readStatus = async ({ signal }: Session, client: QuorateClient) => {
     return { unavailable: toAppError(error).message };
   };
   const readWithQuorum = async <Result>(read: () => Promise<Result>): Promise<Result | Unavailable> =>
-    cluster.quorum.hasQuorum ? read().catch(toUnavailable) : { unavailable: 'this replica has no quorum' };
+    cluster.quorum.hasQuorum ? read().catch(toUnavailable) : { unavailable: 'this host has no quorum' };
   const [nodes, vms, safety, load] = await Promise.all([
     readWithQuorum(() => listNodes(client).then(summarize)),
     readWithQuorum(() => listVms(client).then(summarize)),
@@ -78,34 +77,45 @@ const formatSummary = (summary: Summary): string => {
   return summary.total === 0 ? 'none' : `${summary.total} (${states.join(', ')})`;
 };
 
+type Status = Awaited<ReturnType<typeof readStatus>>;
+
+/** The default view fits on one screen. `-o wide` has every problem and gap, with its fix. */
+const formatStatus = ({ verdict, cluster, vms, safety, load }: Status, terminal: DisplayOptions): string => {
+  const { quorum, healthChecks } = cluster;
+  const report = 'unavailable' in safety ? null : safety;
+  const gaps = report === null ? [] : summarizeGaps(report).filter(([, names]) => names !== null);
+  const advice = healthChecks.filter(({ severity }) => severity === 'info').map(({ title }) => title);
+  const totals = formatKeyValues([
+    ['VMs', formatSummary(vms)],
+    ['Protection', 'unavailable' in safety ? formatSummary(safety) : null],
+    ...gaps,
+    ['Control plane', `${quorum.reachable} of ${quorum.voters} hosts reachable, ${quorum.needed} required`],
+    ['Advice', advice.length === 0 ? null : `${advice[0]}${advice.length > 1 ? ` (and ${advice.length - 1} more)` : ''}`],
+  ]);
+  const hosts = report === null ? '' : formatHosts(report, 'hosts' in load ? load.hosts : [], terminal);
+  const hasDetails = gaps.length + healthChecks.length + cluster.incidents.length > 0;
+  const sections = terminal.isWide
+    ? [formatVerdict(verdict, terminal), formatProblems(cluster, terminal), hosts, totals, ...(report === null ? [] : formatGaps(report))]
+    : [
+        formatVerdict(verdict, terminal) + summarizeProblems(cluster, terminal),
+        hosts,
+        totals + (hasDetails ? 'For details and fixes, run "quorate status -o wide".\n' : ''),
+      ];
+  return sections.filter((section) => section !== '').join('\n');
+};
+
 export const statusCommand: CommandFactory = (run) =>
   defineCommand(
     'status',
     'Show the open incidents, the effect of a host failure, the load of the hosts and the VMs that lack a backup. Without a quorum, the command shows what it can, and exits with status 75.',
-    ['quorate status', 'quorate status --watch', 'quorate status -o json | jq .safety.vms'],
+    ['quorate status', 'quorate status -o wide', 'quorate status --watch', 'quorate status -o json | jq .safety.vms'],
   )
     .option('--watch', 'keep the output up to date until you press Ctrl-C')
     .action(
       run(async (session, { watch }: { readonly watch?: boolean }) => {
         const client = await session.connect();
         const read = () => readStatus(session, client);
-        const view = ({ verdict, cluster, nodes, vms, safety, load }: Awaited<ReturnType<typeof read>>): string => {
-          const compute = formatKeyValues([
-            // Only callers with the member role get `replicas`, and they cannot list nodes.
-            ['Nodes', cluster.replicas === undefined ? formatSummary(nodes) : null],
-            ['VMs', formatSummary(vms)],
-            ['Protection', 'unavailable' in safety ? formatSummary(safety) : null],
-          ]);
-          const { terminal } = session;
-          const sections = [
-            formatVerdict(verdict, terminal),
-            formatProblems(cluster, terminal),
-            compute,
-            ...('unavailable' in safety ? [] : formatSafety(safety, 'hosts' in load ? load.hosts : [], terminal)),
-            formatClusterStatus({ ...cluster, healthChecks: [] }, terminal),
-          ];
-          return sections.filter((section) => section !== '').join('\n');
-        };
+        const view = (status: Status) => formatStatus(status, session.terminal);
         if (watch) return watchByPolling(session, read, view);
         const status = await read();
         printResult(session, status, () => view(status));

@@ -24,6 +24,8 @@ const COMMANDS = {
   'show-help': null,
 } as const satisfies Record<NextStep['action'], string | null>;
 
+const MAX_SUMMARIZED = 3;
+
 const formatNextStep = ({ text, action, target }: NextStep): string =>
   COMMANDS[action] === null || text.includes('"quorate ')
     ? text
@@ -61,6 +63,23 @@ export const formatProblems = (status: ClusterStatus, terminal: DisplayOptions):
   ]
     .filter((section) => section !== '')
     .join('\n');
+};
+
+/** Formats the most severe open incident with its next step, and only the titles of a few further problems. */
+export const summarizeProblems = ({ incidents, healthChecks }: ClusterStatus, terminal: DisplayOptions): string => {
+  // A check fails for a moment before its incident opens.
+  const problems = [
+    ...incidents.map((incident) => ({ ...incident, step: formatNextStep(incident.nextStep) })),
+    ...healthChecks
+      .filter(({ severity }) => incidents.length === 0 && severity !== 'info')
+      .map((check) => ({ ...check, effect: check.impact, response: '', step: check.remedy })),
+  ].toSorted((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical'));
+  const lines = problems.slice(0, MAX_SUMMARIZED).flatMap(({ severity, title, effect, response, step }, index) => [
+    `${colorize(terminal, SEVERITY_STYLES[severity], severity)}: ${sanitizeLine(title)}`,
+    ...(index === 0 ? [`${effect} ${response}`.trim(), `Next step: ${step}`] : []).map((line) => `  ${sanitizeLine(line)}`),
+  ]);
+  if (problems.length > MAX_SUMMARIZED) lines.push(`and ${problems.length - MAX_SUMMARIZED} more`);
+  return lines.map((line) => `${line}\n`).join('');
 };
 
 export const formatIncidents = ({ incidents }: ListIncidentsOutput, { terminal }: Session): string =>

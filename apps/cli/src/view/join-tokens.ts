@@ -15,16 +15,16 @@ export const formatCreatedJoinToken = (created: CreateJoinTokenOutput, nowMs: nu
     ['expires', `${formatTimeUntil(token.expiresAt, nowMs)} (${formatTime(token.expiresAt)})`],
     ['uses', count(token.maxUses, 'use')],
     ['cluster CA', created.caFingerprint],
-    ['replicas', created.replicaUrls.join(', ')],
+    ['addresses', created.replicaUrls.join(', ')],
     ['token', created.plaintext],
     ['invitation', created.invitation],
   ]);
-  const installHint =
+  const commands =
     created.installCommand === null
-      ? ''
-      : `\nIf Quorate is not installed on the new host, run this instead:\n\n  ${created.installCommand}\n`;
+      ? `On the new host, run:\n\n  ${created.joinCommand}\n`
+      : `On the new host, run:\n\n  ${created.installCommand}\n\nIf Quorate is already installed there, run this instead:\n\n  ${created.joinCommand}\n`;
   const notice = token.kind === 'node' ? `\n${REUSED_NAME_NOTICE}\n` : '';
-  return `${details}${notice}\nThe token is shown only once. On the new host, run:\n\n  ${created.joinCommand}\n${installHint}`;
+  return `${details}${notice}\nThe token is shown only once. ${commands}`;
 };
 
 /** Formats a table of join tokens, followed by a table of their uses. */
@@ -34,7 +34,7 @@ export const formatJoinTokens = (tokens: readonly JoinToken[], nowMs: number): s
     [
       { title: 'ID', cell: (token) => token.id },
       { title: 'NAME', cell: (token) => token.name ?? '' },
-      { title: 'KIND', cell: (token) => (token.kind === 'node' ? 'node' : 'replica') },
+      { title: 'KIND', cell: (token) => (token.kind === 'node' ? 'VMs only' : 'control plane') },
       { title: 'STATE', cell: (token) => token.state },
       { title: 'USES', cell: (token) => `${token.uses.length} of ${token.maxUses}`, align: 'right' },
       { title: 'EXPIRES', cell: (token) => formatTimeUntil(token.expiresAt, nowMs) },

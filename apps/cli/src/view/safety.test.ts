@@ -1,6 +1,6 @@
 import type { SafetyReport } from '@quorate/core/api/safety';
 import { expect, it } from 'vitest';
-import { formatSafety } from './safety';
+import { formatGaps } from './safety';
 
 it('points to replicated storage for a VM that would hang without it, and names the data of one host', () => {
   const staysDown = [{ name: 'web1', reason: 'no-storage', detail: null }];
@@ -17,7 +17,7 @@ it('points to replicated storage for a VM that would hang without it, and names 
     },
   ];
   const report = { vms: { withoutFailover: 1 }, hosts, backupGaps: [], setup: null } as unknown as SafetyReport;
-  const [, stranded, soleData] = formatSafety(report, [], { hasColor: false, columns: null });
+  const [stranded, soleData] = formatGaps(report);
   expect(stranded).toMatch(/web1, if n1 fails: .*\n +to fix: check quorate storage status\n/);
   expect(soleData).toContain('n1: all backups of db and 1 more\n');
 });

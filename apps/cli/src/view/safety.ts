@@ -14,7 +14,8 @@ import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { colorize } from '../terminal';
 import { type Column, type DisplayOptions, formatTable } from './table';
 
-const MAX_HOSTS = 20;
+const MAX_HOSTS = 5;
+const MAX_SUMMARIZED_VMS = 3;
 const MAX_VMS = 10;
 const VERDICT_STYLES = {
   critical: 'red',
@@ -29,12 +30,12 @@ const VERDICT_STYLES = {
 export const formatVerdict = ({ level, headline, details }: SafetyVerdict, terminal: DisplayOptions): string =>
   `${[colorize(terminal, VERDICT_STYLES[level], headline), ...details].join('\n')}\n`;
 
-/** Returns the sections, which may be empty: hosts, VMs that would stay down, data on only one host, and backup gaps. */
-export const formatSafety = (
-  { vms, hosts, backupGaps, setup }: SafetyReport,
+/** Formats the load of each host and the effect of its failure. Hosts that are down come first. */
+export const formatHosts = (
+  { hosts }: SafetyReport,
   loads: HostLoadOutput['hosts'],
   terminal: DisplayOptions,
-): string[] => {
+): string => {
   const getUsage = ({ name, isDown }: HostFailure) =>
     toHostUsage(isDown ? undefined : loads.find((load) => load.name === name)?.metrics);
   const columns: Column<HostFailure>[] = [
@@ -50,7 +51,27 @@ export const formatSafety = (
           .join('. '),
     },
   ];
-  const hostTable = hosts.length === 0 ? '' : formatTable(columns, hosts.slice(0, MAX_HOSTS), terminal);
+  const limit = terminal.isWide ? hosts.length : MAX_HOSTS;
+  const shown = hosts.toSorted((a, b) => Number(b.isDown) - Number(a.isDown)).slice(0, limit);
+  const more = hosts.length > limit ? `and ${hosts.length - limit} more hosts\n` : '';
+  return hosts.length === 0 ? '' : formatTable(columns, shown, terminal) + more;
+};
+
+/** Returns one line for each kind of gap in the protection of VMs, as keys and values. */
+export const summarizeGaps = ({ vms, hosts, backupGaps }: SafetyReport): (readonly [string, string | null])[] => {
+  const summarize = (names: readonly string[], total: number): string | null => {
+    const listed = [...new Set(names)].slice(0, MAX_SUMMARIZED_VMS);
+    return listed.length === 0 ? null : listed.join(', ') + (total > listed.length ? ` and ${total - listed.length} more` : '');
+  };
+  const stranded = hosts.flatMap(({ staysDown }) => staysDown.filter(({ reason }) => reason !== 'not-needed'));
+  return [
+    ['No failover', summarize(stranded.map(({ name }) => name), vms.withoutFailover)],
+    ['No backup', summarize(backupGaps.map(({ name }) => name), vms.withoutBackup)],
+  ];
+};
+
+/** Returns the sections, which may be empty: VMs that would stay down, data on only one host, and backup gaps. */
+export const formatGaps = ({ vms, hosts, backupGaps, setup }: SafetyReport): string[] => {
   const stranded = hosts.flatMap(({ name: host, staysDown }) =>
     staysDown
       .filter(({ reason }) => reason !== 'not-needed')
@@ -64,7 +85,6 @@ export const formatSafety = (
   const unprotected = backupGaps.map(({ name, gap }) => `${name}: ${gap && BACKUP_GAPS[gap]}`);
   const backupFix = '  to fix: quorate backup create NAME, or quorate backup policy create\n';
   return [
-    hostTable + (hosts.length > MAX_HOSTS ? `and ${hosts.length - MAX_HOSTS} more hosts (see -o json)\n` : ''),
     formatList('VMs that stay down if their host fails', stranded, vms.withoutFailover),
     formatList('Data that exists on only one host', soleData, soleData.length),
     formatList('VMs without a recent verified backup', unprotected, vms.withoutBackup) +
@@ -85,12 +105,12 @@ const formatList = (title: string, entries: readonly string[], total: number): s
 };
 
 const getFix = ({ name, reason }: StrandedVm, hasSharedPool: boolean): string => {
-  if (reason === 'no-quorum') return 'add a replica, or repair the voters that are down';
+  if (reason === 'no-quorum') return 'run quorate host add, or repair the hosts that are down';
   if (reason === 'no-storage') return 'check quorate storage status';
   if (reason === 'ha-suspended') return 'check quorate cluster ha';
-  if (reason === 'no-target') return `add a node, or check quorate vm show --placement ${name}`;
+  if (reason === 'no-target') return `add a host, or check quorate vm show --placement ${name}`;
   const enableHa = `quorate vm set ${name} --ha`;
   if (reason === 'ha-disabled') return enableHa;
   const migrate = `quorate vm migrate ${name} --pool POOL, then ${enableHa}`;
-  return hasSharedPool ? migrate : `quorate storage enable (or pool create --shared), then ${migrate}`;
+  return hasSharedPool ? migrate : `quorate storage enable (or storage create --shared), then ${migrate}`;
 };

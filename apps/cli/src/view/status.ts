@@ -1,4 +1,4 @@
-// Formats the cluster status for `quorate status` and `quorate cluster status`.
+// Formats the cluster status for `quorate cluster status`.
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { HealthCheck } from '@quorate/core/health/health-check';

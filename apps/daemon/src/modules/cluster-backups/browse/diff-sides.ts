@@ -48,16 +48,18 @@ export const diffSides = async (
         signal,
       ),
     );
+  let previous: Pair<KeyValue> | undefined;
   for await (const pairs of mergeSorted(walk(before), walk(after))) {
+    const isLate = previous !== undefined && clock.monotonic() > deadline;
     for (const pair of pairs) {
+      // A page ends only in front of another record, so that the last page never has a cursor.
+      if (previous !== undefined && (isLate || differences.length >= options.limit))
+        return { differences, searched, last: keyToPath(previous.key) };
+      previous = pair;
       searched += 1;
       const change = classifyChange(pair);
-      if (change === null || (options.change !== undefined && options.change !== change)) continue;
-      differences.push(toDifference(pair, change));
-      if (differences.length >= options.limit) return { differences, searched, last: keyToPath(pair.key) };
+      if (change !== null && (options.change ?? change) === change) differences.push(toDifference(pair, change));
     }
-    const last = pairs.at(-1);
-    if (last !== undefined && clock.monotonic() > deadline) return { differences, searched, last: keyToPath(last.key) };
   }
   return { differences, searched, last: null };
 };
