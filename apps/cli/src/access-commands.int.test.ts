@@ -184,6 +184,18 @@ describe('quorate account and session', () => {
     expect((await changePassword('donald', 'a much better one')).err).toContain('the new password is missing');
   });
 
+  it('change the second factors only after a confirmation or with a valid code', async () => {
+    const { name, password } = await getCluster().createUser('frances', { role: 'viewer' });
+    const account = (line: string, answer?: string) =>
+      answer === undefined
+        ? runRemote(`account ${line} --user ${name} --password-stdin`, { input: password })
+        : runRemote(`account ${line} --user ${name}`, { answer });
+    // Every prompt receives the password, so the API rejects it as a malformed code.
+    expect((await account('2fa --enable', password)).status).toBe(64);
+    for (const line of ['2fa --disable', 'unlink', 'passkey delete 5f1c09a2b7d4'])
+      expect((await account(line)).err).toContain('CONFIRMATION_REQUIRED');
+  });
+
   it('reject a sign-in over the admin socket', async () => {
     expect(await quorate('account password --user admin --password-stdin', { input: 'a\nb' })).toMatchObject({
       status: 64,

@@ -1,8 +1,7 @@
 // Tests `quorate cluster audit` against the daemon's admin socket with a fake audit service.
 
 import { createHash } from 'node:crypto';
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import {
   combineChainReports,
@@ -12,11 +11,10 @@ import {
   withEntryHash,
 } from '@quorate/core/audit/chain';
 import type { AuditClass, AuditEntry } from '@quorate/core/audit/entry';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
+import { describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
+import { useStubReplica } from './testing/stub-replica';
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest('hex');
 const createChain = (length: number, input = '{}', auditClass: AuditClass = 'security'): AuditEntry[] => {
@@ -42,26 +40,15 @@ const createChain = (length: number, input = '{}', auditClass: AuditClass = 'sec
   return entries;
 };
 
-let directory: string;
-let socketPath: string;
-let socket: AdminSocket | null = null;
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  socketPath = path.join(directory, 'admin.sock');
-});
-afterEach(async () => {
-  await socket?.close({ graceMs: 100 });
-  await rm(directory, { recursive: true, force: true });
-});
+const replica = useStubReplica();
 
-const serve = async (entries: readonly AuditEntry[], overrides: Partial<FakeServices['audit']> = {}): Promise<void> => {
-  const fake = fakeServices();
+const serve = async (entries: readonly AuditEntry[], overrides: Partial<ApiServices['audit']> = {}): Promise<void> => {
   const verify = async () => {
     const verifier = createChainVerifier(sha256, GENESIS);
     entries.every(verifier.add);
     return combineChainReports([{ class: 'security', ...verifier.report() }]);
   };
-  const auditService: FakeServices['audit'] = {
+  const auditService: ApiServices['audit'] = {
     list: async ({ limit }) => ({
       entries: entries.toReversed().slice(0, limit),
       nextCursor: '1',
@@ -73,12 +60,10 @@ const serve = async (entries: readonly AuditEntry[], overrides: Partial<FakeServ
     verify,
     ...overrides,
   };
-  const local = { restart: () => undefined, state: () => ({}) as never };
-  socket = await createAdminSocket({ services: () => ({ ...fake, audit: auditService }), local, logger: silentLogger });
-  await socket.listen(socketPath);
+  replica.services = { audit: auditService };
 };
-const quorate = (...args: readonly string[]) => runCommand(['--socket', socketPath, ...args]);
-const inDirectory = (name: string) => path.join(directory, name);
+const quorate = (...args: readonly string[]) => replica.run(args);
+const inDirectory = (name: string) => path.join(replica.directory, name);
 
 describe('quorate cluster audit list', () => {
   it('prints the actor, action and target, and the command for older entries', async () => {

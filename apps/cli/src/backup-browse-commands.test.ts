@@ -1,17 +1,11 @@
 // Tests the commands that inspect the records in a cluster backup, against the daemon's admin socket with a fake browse
 // service.
 
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import type { RecordHead, SnapshotRecord } from '@quorate/core/api/browse';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import type { BrowseService } from '@quorate/daemon/modules/cluster-backups/browse/browse';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runCommand } from './testing/run-command';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { useStubReplica } from './testing/stub-replica';
 
 const NAME = 'quorate-20260606T031500Z.db';
 const OTHER = 'quorate-20260607T031500Z.db';
@@ -33,8 +27,6 @@ const record = (overrides: Partial<SnapshotRecord> = {}): SnapshotRecord => ({
   ...overrides,
 });
 
-let directory: string;
-let socket: AdminSocket;
 let requests: unknown[];
 const browse: BrowseService = {
   kinds: async (name) => ({
@@ -90,22 +82,12 @@ const browse: BrowseService = {
   },
 };
 
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+const replica = useStubReplica();
+beforeEach(() => {
   requests = [];
-  const services = fakeServices({ browse });
-  socket = await createAdminSocket({
-    services: () => services,
-    local: { restart: () => undefined, state: () => ({}) as never },
-    logger: silentLogger,
-  });
-  await socket.listen(path.join(directory, 's'));
+  replica.services = { browse };
 });
-afterEach(async () => {
-  await socket.close({ graceMs: 100 });
-  await rm(directory, { recursive: true, force: true });
-});
-const backup = (...args: string[]) => runCommand(['--socket', path.join(directory, 's'), 'backup', ...args]);
+const backup = (...args: string[]) => replica.run(['cluster', 'backup', ...args]);
 
 describe('quorate cluster backup browse', () => {
   it('lists record kinds, lists records, and shows one record', async () => {
@@ -149,14 +131,14 @@ describe('quorate cluster backup diff', () => {
 
 describe('quorate cluster backup browse --find', () => {
   it('reports which backup still contains a record', async () => {
-    const found = await backup('find', NAME, 'schedules/a', '--limit', '9');
+    const found = await backup('browse', '--find', NAME, 'schedules/a', '--limit', '9');
     expect(found.out).toContain(`quorate cluster backup browse ${NAME} --record schedules/a`);
     expect(requests).toEqual([{ name: NAME, path: 'schedules/a', limit: 9 }]);
-    expect(await backup('find', NAME, 'schedules/a', '--limit', '99')).toMatchObject({
+    expect(await backup('browse', '--find', NAME, 'schedules/a', '--limit', '99')).toMatchObject({
       status: 64,
       err: expect.stringContaining('--limit'),
     });
-    expect(await backup('find', OTHER, 'schedules/a')).toMatchObject({
+    expect(await backup('browse', '--find', OTHER, 'schedules/a')).toMatchObject({
       status: 65,
       err: expect.stringContaining('n2 has one'),
     });

@@ -1,19 +1,15 @@
 // Tests `quorate cluster backup` against the daemon's admin socket with a fake backup service.
 
 import { createHash } from 'node:crypto';
-import { mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, readFile, stat, utimes, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { fakeJobs } from '@quorate/daemon/api/testing/fake-jobs';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type CommandOptions, runCommand } from './testing/run-command';
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { CommandOptions } from './testing/run-command';
+import { useStubReplica } from './testing/stub-replica';
 import { formatBackupDeletion, formatBackupStatus } from './view/backups';
 
 const NAME = 'quorate-20260102T030400Z.db';
@@ -73,29 +69,14 @@ const status: BackupStatus = {
   restoreMs: 800,
 };
 
-let directory: string;
-let socket: AdminSocket;
-let backupService: ApiServices['backups'];
 let requests: unknown[];
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+const replica = useStubReplica();
+beforeEach(() => {
   requests = [];
-  backupService = fakeBackupService(snapshot());
-  const fake = fakeServices({ jobs: fakeJobs() });
-  const local = { restart: () => undefined, state: () => ({}) as never };
-  socket = await createAdminSocket({
-    services: () => ({ ...fake, backups: backupService }),
-    local,
-    logger: silentLogger,
-  });
-  await socket.listen(path.join(directory, 's'));
-});
-afterEach(async () => {
-  await socket.close({ graceMs: 100 });
-  await rm(directory, { recursive: true, force: true });
+  replica.services = { backups: fakeBackupService(snapshot()) };
 });
 const quorate = (args: readonly string[], options?: CommandOptions) =>
-  runCommand(['--socket', path.join(directory, 's'), 'backup', ...args], options);
+  replica.run(['cluster', 'backup', ...args], options);
 
 const fakeBackupService = (found: Snapshot): ApiServices['backups'] => ({
   list: async (input) => {
@@ -183,7 +164,7 @@ describe('quorate cluster backup', () => {
       plainSizeBytes: 4_194_304,
       plainSha256: 'ab'.repeat(32),
     } as const;
-    backupService = fakeBackupService(snapshot({ encoding }));
+    replica.services = { backups: fakeBackupService(snapshot({ encoding })) };
     expect((await quorate(['show', NAME])).out).toMatch(
       /encoding +gzip, age with cluster key 0123456789abcdef; 4\.0 MiB when decoded/,
     );
@@ -217,10 +198,10 @@ describe('quorate cluster backup', () => {
   });
 
   it('starts a job to fetch a backup from the object store', async () => {
-    expect((await quorate(['fetch', NAME, '--replica', 'n2'])).out).toBe(
+    expect((await quorate(['import', '--from-object-store', NAME, '--replica', 'n2'])).out).toBe(
       'Started download job jobone02. To wait for it, run: quorate job wait jobone02\n',
     );
-    expect(JSON.parse((await quorate(['fetch', NAME, '--json'])).out)).toEqual({
+    expect(JSON.parse((await quorate(['import', '--from-object-store', NAME, '--json'])).out)).toEqual({
       jobId: 'jobone02',
       links: { self: '/v1/jobs/jobone02' },
     });
@@ -271,7 +252,7 @@ describe('quorate cluster backup', () => {
 
 describe('quorate cluster backup download', () => {
   it('writes a private file if the checksum matches', async () => {
-    const to = path.join(directory, 'copy.db');
+    const to = path.join(replica.directory, 'copy.db');
     expect(await quorate(['download', NAME, '--to', to])).toMatchObject({
       status: 0,
       out: expect.stringContaining('checksum verified'),
@@ -280,9 +261,11 @@ describe('quorate cluster backup download', () => {
   });
 
   it('leaves no file behind if the checksum differs', async () => {
-    backupService = fakeBackupService(snapshot({ sha256: 'ab'.repeat(32) }));
-    expect(await quorate(['download', NAME, '--to', path.join(directory, 'copy.db')])).toMatchObject({ status: 65 });
-    expect((await readdir(directory)).filter((name) => name.startsWith('copy'))).toEqual([]);
+    replica.services = { backups: fakeBackupService(snapshot({ sha256: 'ab'.repeat(32) })) };
+    expect(await quorate(['download', NAME, '--to', path.join(replica.directory, 'copy.db')])).toMatchObject({
+      status: 65,
+    });
+    expect((await readdir(replica.directory)).filter((name) => name.startsWith('copy'))).toEqual([]);
   });
 
   it('names the replicas that have the backup if the connected replica does not', async () => {
@@ -290,8 +273,10 @@ describe('quorate cluster backup download', () => {
       message: 'these replicas have: n2',
       data: { name: NAME, replicas: [{ name: 'n2', publicUrl: 'https://n2:8080' }] },
     });
-    backupService = { ...backupService, download: async () => Promise.reject(notLocalError) };
-    expect(await quorate(['download', NAME, '--to', path.join(directory, 'copy.db')])).toMatchObject({
+    replica.services = {
+      backups: { ...replica.services.backups, download: async () => Promise.reject(notLocalError) },
+    };
+    expect(await quorate(['download', NAME, '--to', path.join(replica.directory, 'copy.db')])).toMatchObject({
       status: 65,
       err: expect.stringContaining('n2'),
     });
@@ -300,8 +285,8 @@ describe('quorate cluster backup download', () => {
 
 describe('quorate cluster backup import', () => {
   it('uploads a file under its own name, or under a name derived from its modification time', async () => {
-    const quorateFile = path.join(directory, NAME);
-    const etcdFile = path.join(directory, 'etcd.snapshot');
+    const quorateFile = path.join(replica.directory, NAME);
+    const etcdFile = path.join(replica.directory, 'etcd.snapshot');
     for (const file of [quorateFile, etcdFile]) await writeFile(file, CONTENT);
     await utimes(etcdFile, 0, 1_767_323_040);
     expect(await quorate(['import', quorateFile])).toMatchObject({
@@ -317,19 +302,21 @@ describe('quorate cluster backup import', () => {
         text: CONTENT,
       })),
     );
-    expect((await quorate(['import', path.join(directory, 'none')])).status).toBe(64);
+    expect((await quorate(['import', path.join(replica.directory, 'none')])).status).toBe(64);
   });
 
   it('reports an unknown result if the replica cannot confirm a file that was sent completely', async () => {
-    const { receive } = backupService;
-    backupService = {
-      ...backupService,
-      receive: async (...args) => {
-        await receive(...args);
-        throw new AppError('TIMEOUT', { message: 'etcd did not respond' });
+    const { receive } = fakeBackupService(snapshot());
+    replica.services = {
+      backups: {
+        ...replica.services.backups,
+        receive: async (...args) => {
+          await receive(...args);
+          throw new AppError('TIMEOUT', { message: 'etcd did not respond' });
+        },
       },
     };
-    const file = path.join(directory, NAME);
+    const file = path.join(replica.directory, NAME);
     await writeFile(file, CONTENT);
     expect(await quorate(['import', file])).toMatchObject({
       status: 13,
@@ -338,13 +325,15 @@ describe('quorate cluster backup import', () => {
   });
 
   it('reports why a file was rejected before it was fully uploaded', async () => {
-    backupService = {
-      ...backupService,
-      receive: async () => {
-        throw new AppError('SNAPSHOT_CORRUPT', { message: 'not a complete etcd snapshot' });
+    replica.services = {
+      backups: {
+        ...replica.services.backups,
+        receive: async () => {
+          throw new AppError('SNAPSHOT_CORRUPT', { message: 'not a complete etcd snapshot' });
+        },
       },
     };
-    const large = path.join(directory, 'large.db');
+    const large = path.join(replica.directory, 'large.db');
     await writeFile(large, Buffer.alloc(8 * 1024 * 1024));
     expect(await quorate(['import', large])).toMatchObject({
       status: 65,
@@ -354,6 +343,8 @@ describe('quorate cluster backup import', () => {
 });
 
 it('lists deleted backups, and reports which locations have undeleted one', async () => {
-  expect((await quorate(['deleted'])).out).toMatch(/quorate-20260102T030400Z\.db .*request .*n1/);
-  expect((await quorate(['undelete', NAME])).out).toBe(`undeleted ${NAME} on n1\nn2 has not restored its copy yet\n`);
+  expect((await quorate(['list', '--deleted'])).out).toMatch(/quorate-20260102T030400Z\.db .*request .*n1/);
+  expect((await quorate(['delete', '--undo', NAME])).out).toBe(
+    `undeleted ${NAME} on n1\nn2 has not restored its copy yet\n`,
+  );
 });

@@ -1,16 +1,11 @@
 // Tests `quorate cluster backup policy` against the daemon's admin socket with a fake policy service.
 
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import type { BackupPolicy, BackupPolicyPreview } from '@quorate/core/api/backup-policy';
 import { toRulesText } from '@quorate/core/cluster-backups/snapshots/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type CommandOptions, runCommand } from './testing/run-command';
+import { beforeEach, expect, it } from 'vitest';
+import type { CommandOptions } from './testing/run-command';
+import { useStubReplica } from './testing/stub-replica';
 
 const policy: BackupPolicy = {
   source: 'files',
@@ -33,13 +28,11 @@ const policy: BackupPolicy = {
 };
 const noRemovals: BackupPolicyPreview = { removed: [], next: [{ replica: 'n1', at: '2026-01-02T09:04:15.000Z' }] };
 
-let directory: string;
-let socket: AdminSocket;
 let preview: BackupPolicyPreview;
 let requests: unknown[];
 let kitProblem: 'never' | null;
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+const replica = useStubReplica();
+beforeEach(() => {
   requests = [];
   preview = noRemovals;
   kitProblem = 'never';
@@ -61,18 +54,10 @@ beforeEach(async () => {
     set: recordChange,
     reset: recordChange,
   };
-  const local = { restart: () => undefined, state: () => ({}) as never };
-  const recoveryKit = { ...fakeServices().recoveryKit, state: async () => ({ last: null, problem: kitProblem }) };
-  const services = () => fakeServices({ backupPolicy, recoveryKit });
-  socket = await createAdminSocket({ services, local, logger: silentLogger });
-  await socket.listen(path.join(directory, 's'));
-});
-afterEach(async () => {
-  await socket.close({ graceMs: 100 });
-  await rm(directory, { recursive: true, force: true });
+  replica.services = { backupPolicy, recoveryKit: { state: async () => ({ last: null, problem: kitProblem }) } };
 });
 const quorate = (args: readonly string[], options?: CommandOptions) =>
-  runCommand(['--socket', path.join(directory, 's'), 'cluster', 'backup', 'policy', ...args], options);
+  replica.run(['cluster', 'backup', 'policy', ...args], options);
 
 it('shows the effective policy, differences between configuration files, and per-replica overrides', async () => {
   const { out } = await quorate(['show']);
@@ -149,9 +134,9 @@ it('requires confirmation for a change that deletes backups', async () => {
     /No backups would be scheduled(.|\n)*quorate-20260102T030400Z\.db +n1 +no copies/,
   );
   expect(await quorate(['set', '--retention', '1'], { answer: 'yes' })).toMatchObject({ status: 64 });
-  expect(await quorate(['reset'], { answer: 'no' })).toMatchObject({ status: 64 });
+  expect(await quorate(['set', '--reset'], { answer: 'no' })).toMatchObject({ status: 64 });
   expect(requests).toEqual([]);
-  expect((await quorate(['reset'], { answer: 'delete' })).status).toBe(0);
+  expect((await quorate(['set', '--reset'], { answer: 'delete' })).status).toBe(0);
   expect((await quorate(['set', '--retention', '1', '--yes'])).status).toBe(0);
   expect(requests).toMatchObject([{}, { retention: 1 }]);
 });

@@ -1,16 +1,10 @@
 // Tests restoring individual records from a backup, against the daemon's admin socket with a fake service.
 
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import type { PlannedRecord, RecordRestore, RecordRestorePlan } from '@quorate/core/api/record-restore';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import type { RecordRestoreService } from '@quorate/daemon/modules/cluster-backups/record-restore/record-restore';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runCommand } from './testing/run-command';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { useStubReplica } from './testing/stub-replica';
 import { formatRecordRestorePlan, formatRecordRestores } from './view/record-restore';
 
 const NAME = 'quorate-20260606T031500Z.db';
@@ -49,8 +43,6 @@ const restore: RecordRestore = {
   undoUntil: '2026-06-07T03:15:00.000Z',
 };
 
-let directory: string;
-let socket: AdminSocket;
 let requests: unknown[];
 const recordRestoreService: RecordRestoreService = {
   plan: async (input) => {
@@ -73,29 +65,16 @@ const recordRestoreService: RecordRestoreService = {
   list: async () => ({ restores: [restore] }),
 };
 
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+const replica = useStubReplica();
+beforeEach(() => {
   requests = [];
-  const services = fakeServices({ recordRestore: recordRestoreService });
-  socket = await createAdminSocket({
-    services: () => services,
-    local: { restart: () => undefined, state: () => ({}) as never },
-    logger: silentLogger,
-  });
-  await socket.listen(path.join(directory, 's'));
+  replica.services = { recordRestore: recordRestoreService };
 });
-afterEach(async () => {
-  await socket.close({ graceMs: 100 });
-  await rm(directory, { recursive: true, force: true });
-});
-const backup = (...args: string[]) => runCommand(['--socket', path.join(directory, 's'), 'backup', ...args]);
+const backup = (...args: string[]) => replica.run(['cluster', 'backup', ...args]);
 
 describe('quorate cluster backup restore-records', () => {
   it('restores the records under each specified prefix', async () => {
-    const { status } = await runCommand([
-      '--socket',
-      path.join(directory, 's'),
-      'backup',
+    const { status } = await backup(
       'restore-records',
       NAME,
       '--prefix',
@@ -103,7 +82,7 @@ describe('quorate cluster backup restore-records', () => {
       '--prefix',
       'access/users/',
       '--yes',
-    ]);
+    );
     expect(status).toBe(0);
     const applied = requests.filter((request) => Array.isArray(request) && request[0] === 'apply');
     expect(applied).toEqual([
@@ -152,7 +131,7 @@ describe('quorate cluster backup restore-records', () => {
 
 describe('quorate cluster backup restore-records --undo', () => {
   it('lists the restores that can be undone', async () => {
-    expect((await backup('undo-records')).out).toMatch(/schedules\/\* +quorate-20260606T031500Z\.db +ada/);
+    expect((await backup('restore-records', '--undo')).out).toMatch(/schedules\/\* +quorate-20260606T031500Z\.db +ada/);
     expect(
       formatRecordRestores([{ ...restore, written: 1, undoUntil: null }], Date.parse(restore.at) + 60_000),
     ).toMatch(/1 of 2 +0 +no/);
@@ -161,11 +140,11 @@ describe('quorate cluster backup restore-records --undo', () => {
   });
 
   it('undoes a restore, and skips modified records with --skip-changed', async () => {
-    expect(await backup('undo-records', ID)).toMatchObject({
+    expect(await backup('restore-records', '--undo', ID)).toMatchObject({
       status: 75,
       err: expect.stringContaining('--skip-changed'),
     });
-    const { out } = await backup('undo-records', ID, '--skip-changed');
+    const { out } = await backup('restore-records', '--undo', ID, '--skip-changed');
     expect(out).toBe(
       `Reverted 1 of 2 records restored from ${NAME}.\n! schedules/a  skipped (modified after the restore)\n`,
     );

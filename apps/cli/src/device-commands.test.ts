@@ -1,46 +1,66 @@
-// Tests `quorate host device` and `quorate host device`, against the daemon's admin socket with fake services.
+// Tests how `quorate host device` names hardware, against the daemon's admin socket with stub services.
 
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
-import { createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { silentLogger } from '@quorate/kit/logger';
-import { expect, it, onTestFinished } from 'vitest';
-import { runCommand } from './testing/run-command';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { HostDevice } from '@quorate/core/hosts/devices';
+import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
+import { beforeEach, expect, it, vi } from 'vitest';
+import { useStubReplica } from './testing/stub-replica';
 
-const connect = async () => {
-  const directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  const services = fakeServices();
-  const local = { restart: () => undefined, state: () => ({}) as never };
-  const socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
-  onTestFinished(() => socket.close({ graceMs: 100 }).then(() => rm(directory, { recursive: true })));
-  await socket.listen(path.join(directory, 's'));
-  return async (command: string): Promise<string> => {
-    const { out, err } = await runCommand(['--socket', path.join(directory, 's'), ...command.split(' ')]);
-    return out + err;
-  };
-};
+const FREE = { type: 'pci', problem: null, vm: null } as const;
 
-it("names hardware with the IDs that its host reports, and shows the name in the host's list", async () => {
-  const run = await connect();
-  expect(await run('host device create gpu --map n1=01:00 --grant default')).toContain(
-    '0000:01:00 (10de:2204), available',
-  );
-  expect(await run('host device create stick --map n1=10C4:EA60')).toContain('any port (10c4:ea60)');
-  expect(await run('host device set gpu --map n1=01:00 --map n2=0000:01:00.0')).toMatch(/On n1 .*\nOn n2 /);
-  expect(await run('host device set gpu --grant lab')).toContain('default, lab');
-  await run('host device set gpu --revoke default');
-  expect(await run('host device list')).toMatch(/gpu +pci +n1,n2 +2\/2 +lab/);
-  const hardware = await run('host show --devices n1');
-  expect(hardware).toMatch(/0000:01:00\.1 +10de:1aef +9 .* gpu +available/);
-  expect(hardware).toContain('unavailable: has the disk /dev/sda');
+const HARDWARE: HostDevice[] = [
+  {
+    ...FREE,
+    ...{ address: '0000:00:17.0', id: '8086:a352', description: 'Intel SATA controller', driver: 'ahci' },
+    ...{ iommuGroup: 4, problem: 'has the disk /dev/sda, which holds the operating system' },
+  },
+  { ...FREE, address: '0000:01:00.0', id: '10de:2204', description: 'NVIDIA GA102', driver: 'nouveau', iommuGroup: 9 },
+  { ...FREE, address: '0000:01:00.1', id: '10de:1aef', description: 'NVIDIA GA102 Audio', driver: null, iommuGroup: 9 },
+  {
+    ...FREE,
+    address: '0000:02:00.0',
+    id: '144d:a80a',
+    description: 'Samsung NVMe SSD',
+    driver: 'nvme',
+    iommuGroup: 10,
+  },
+  {
+    ...FREE,
+    ...{ type: 'usb', address: '1-2', id: '10c4:ea60', serial: '0a41', description: 'Zigbee stick' },
+    ...{ driver: 'cp210x', iommuGroup: 3 },
+  },
+];
+
+const replica = useStubReplica();
+const create = vi.fn<ApiServices['devices']['create']>(() =>
+  Promise.reject(new AppError('CONFLICT', { message: 'recorded' })),
+);
+beforeEach(() => {
+  create.mockClear();
+  const list: ApiServices['hostDevices']['list'] = async (name) => ({
+    name,
+    pciProblem: null,
+    devices: HARDWARE.map((device) => ({ ...device, device: null })),
+  });
+  replica.services = { devices: { create }, hostDevices: { list } };
 });
 
-it('explains why hardware cannot be named', async () => {
-  const run = await connect();
-  expect(await run('host device create a --map n1=00:17.0')).toContain('DEVICE_UNUSABLE');
-  expect(await run('host device create a --map n1=09:00.0')).toContain('has no PCI device 0000:09:00.0');
-  expect(await run('host device create a --map n1=01:00 --map n1=1-2')).toContain('cannot combine PCI and USB');
-  expect(await run('host device create a --map gpu')).toContain('must be NODE=HARDWARE');
+it('names hardware with the IDs that its host reports', async () => {
+  await replica.run('host device create gpu --map n1=01:00 --grant default');
+  await replica.run('host device create stick --map n1=10C4:EA60');
+  expect(create.mock.calls.map(([{ spec }]) => spec)).toMatchObject([
+    { type: 'pci', mappings: [{ node: 'n1', address: '0000:01:00', id: '10de:2204' }], projects: ['default'] },
+    { type: 'usb', mappings: [{ node: 'n1', id: '10c4:ea60' }] },
+  ]);
+  expect((await replica.run('host show n1 --devices')).out).toMatch(
+    /unavailable: has the disk.*0000:01:00\.1 +10de:1aef +9 /s,
+  );
+});
+
+it.each([
+  ['--map n1=09:00.0', 'has no PCI device 0000:09:00.0'],
+  ['--map n1=01:00 --map n1=1-2', 'cannot combine PCI and USB'],
+  ['--map gpu', 'must be NODE=HARDWARE'],
+])('rejects %s', async (options, message) => {
+  expect((await replica.run(`host device create a ${options}`)).err).toContain(message);
 });

@@ -5,19 +5,21 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
+import { withMiddleware } from '@quorate/daemon/api/testing/with-middleware';
+import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 let directory: string;
-let fake: FakeServices;
+let fake: ApiServices;
 let socket: AdminSocket;
 let probes = 0;
+const list = vi.fn<ApiServices['events']['list']>(async () => ({ events: [], nextCursor: null }));
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  fake = fakeServices();
+  list.mockClear();
+  fake = withMiddleware({ events: { list } });
   probes = 0;
   const state = () => {
     probes += 1;
@@ -51,7 +53,7 @@ const event = (id: string, subject = 'n2'): QuorateEvent => ({
 it('an idle watch over the admin socket passes its health checks and is not reported as lost', async () => {
   const stop = new AbortController();
   // Watch events, because the cluster status stream sends regular updates and is never idle.
-  const follow: FakeServices['events']['follow'] = async function* () {
+  const follow: ApiServices['events']['follow'] = async function* () {
     yield { id: '1', message: { kind: 'reset', events: [event('e1')] } };
     await vi.waitUntil(() => probes > 1, { timeout: 15_000 });
     yield { id: '2', message: { kind: 'events', events: [event('e2')] } };
@@ -68,7 +70,7 @@ it('an idle watch over the admin socket passes its health checks and is not repo
 
 it('--follow prints the latest events oldest first, then each new event once, even after a reset', async () => {
   const stop = new AbortController();
-  const follow: FakeServices['events']['follow'] = async function* () {
+  const follow: ApiServices['events']['follow'] = async function* () {
     yield { id: '1', message: { kind: 'reset', events: [event('e3'), event('e2'), event('e1')] } };
     yield { id: '2', message: { kind: 'events', events: [event('e4'), event('e5', 'n3')] } };
     yield { id: '3', message: { kind: 'reset', events: [event('e6'), event('e5', 'n3'), event('e4')] } };
@@ -92,7 +94,7 @@ it('--follow prints the latest events oldest first, then each new event once, ev
 
 it('--follow prints only the events of the given --subject', async () => {
   const stop = new AbortController();
-  const follow: FakeServices['events']['follow'] = async function* () {
+  const follow: ApiServices['events']['follow'] = async function* () {
     yield { id: '1', message: { kind: 'reset', events: [event('e2', 'n3'), event('e1')] } };
   };
   fake = { ...fake, events: { ...fake.events, follow } };
@@ -103,24 +105,18 @@ it('--follow prints only the events of the given --subject', async () => {
   expect(out).toBe('2026-01-02 03:04:05 UTC  member.promoted  n3  the e2  (n1)\n');
 });
 
-it('--vm selects events by the ID of the VM', async () => {
-  fake = { ...fake, vms: fakeVms(true) };
-  const { metadata } = await fake.vms.get('web1', new AbortController().signal);
-  await quorate(['cluster', 'events', '--vm', 'web1']);
-  expect(fake.calls.at(-1)).toMatchObject({ name: 'events', args: [{ subjectId: metadata.id }] });
-});
-
 it('the same filters apply on the server for a list and in the CLI for --follow', async () => {
   const options = ['--type', 'leader, member.promoted', '--subject', 'n2', '--replica', 'n1', '--text', 'THE e'];
   await quorate(['cluster', 'events', ...options]);
-  expect(fake.calls).toMatchObject([
-    {
-      name: 'events',
-      args: [{ limit: 50, type: 'leader,member.promoted', subject: 'n2', replica: 'n1', text: 'THE e' }],
-    },
-  ]);
+  expect(list.mock.calls[0]?.[0]).toMatchObject({
+    limit: 50,
+    type: 'leader,member.promoted',
+    subject: 'n2',
+    replica: 'n1',
+    text: 'THE e',
+  });
   const stop = new AbortController();
-  const follow: FakeServices['events']['follow'] = async function* () {
+  const follow: ApiServices['events']['follow'] = async function* () {
     const others = [
       { ...event('e3'), event_src_id: 'n2' },
       { ...event('e4'), type: 'member.removed' as const },

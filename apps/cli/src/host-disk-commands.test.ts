@@ -1,38 +1,98 @@
 // Tests how `quorate host disk` confirms an erase, against the daemon's admin socket with a fake service.
 
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
-import { createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { fakeHostDisks } from '@quorate/daemon/api/testing/fake-host-disks';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { silentLogger } from '@quorate/kit/logger';
-import { describe, expect, it, onTestFinished } from 'vitest';
-import { runCommand } from './testing/run-command';
+import { AppError } from '@quorate/core/errors/app-error';
+import type { Disk, SystemMirror } from '@quorate/core/hosts/disks';
+import type { SomeServices } from '@quorate/daemon/api/testing/with-middleware';
+import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
+import { describe, expect, it } from 'vitest';
+import { useStubReplica } from './testing/stub-replica';
+
+const UUID = '0f8fad5b-d9cb-469f-a165-70867728950e';
+
+const SMART = { reasons: [], reallocatedSectors: 0, wearPercent: 3, temperatureCelsius: 34, powerOnHours: 900 };
+
+const SYSTEM_MIRROR: SystemMirror = {
+  state: 'degraded',
+  members: [
+    { id: 'SERIAL-A', state: 'active' },
+    { id: 'SERIAL-G', state: 'stale' },
+  ],
+  syncPercent: null,
+  isReplaceable: true,
+};
+
+const createDisk = (letter: string, fields: Partial<Disk>): Disk => ({
+  id: `SERIAL-${letter.toUpperCase()}`,
+  path: `/dev/sd${letter}`,
+  model: 'Example SSD',
+  sizeBytes: 2 ** 40,
+  isRotational: false,
+  contents: [],
+  use: null,
+  fingerprint: fields.use ? null : letter.repeat(32),
+  smart: { ...SMART, status: 'passed' },
+  ...fields,
+});
+
+const createZfsDisk = (letter: string, otherDisk: string): Disk =>
+  createDisk(letter, {
+    contents: ['gpt partition table', 'zfs_member "rpool"'],
+    use: { kind: 'old', message: 'has a ZFS pool that this host does not use' },
+    oldStorage: { kinds: ['zfs'], otherDisks: [otherDisk] },
+    fingerprint: letter.repeat(32),
+  });
+
+/** A system mirror whose second disk has run alone, a degraded pool, two available disks and an old ZFS pool. */
+const HOST: Omit<Awaited<ReturnType<ApiServices['hostDisks']['list']>>, 'name'> = {
+  disks: [
+    createDisk('a', { use: { kind: 'system', message: 'holds the operating system' }, contents: ['ext4'] }),
+    createDisk('b', {
+      use: { kind: 'pool', message: 'belongs to storage pool safe' },
+      smart: { ...SMART, status: 'warning', reasons: ['unreadable sectors: 8'] },
+    }),
+    createDisk('c', { contents: ['gpt partition table', 'ntfs "photos"'] }),
+    createDisk('d', {}),
+    createZfsDisk('e', 'SERIAL-F'),
+    createZfsDisk('f', 'SERIAL-E'),
+    createDisk('g', {
+      contents: ['gpt partition table', 'linux_raid_member'],
+      use: { kind: 'system', message: 'has run without the other system disk, and may have newer data' },
+      systemCopy: 'diverged',
+      fingerprint: '7'.repeat(32),
+    }),
+  ],
+  mounts: [
+    {
+      ...{ pool: 'safe', kind: 'mirror', state: 'mounted', source: UUID, disks: ['SERIAL-B'], isRegistered: true },
+      mirror: { state: 'degraded', members: [{ id: 'SERIAL-B', state: 'active' }], syncPercent: null },
+    },
+    { pool: 'nas', kind: 'nfs', state: 'mounted', source: 'nas:/vms', disks: [], mirror: null, isRegistered: true },
+  ],
+  systemMirror: SYSTEM_MIRROR,
+  missingPackages: [],
+};
+
+const replica = useStubReplica();
 
 const run = async (command: string, answer?: string) => {
-  const directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   const erased: unknown[] = [];
-  const fake = fakeHostDisks();
-  const createPool: typeof fake.createPool = (input, mutation) => {
-    erased.push(...input.disks);
-    return fake.createPool(input, mutation);
+  const hostDisks: SomeServices['hostDisks'] = {
+    list: async (name) => ({ name, ...HOST }),
+    createPool: async ({ name, pool, disks }) => {
+      erased.push(...disks);
+      return { name, pool, path: '/mnt/pool' };
+    },
+    wipe: async (input) => {
+      erased.push(input);
+      return { name: input.name, disks: input.disks.map(({ id }) => id) };
+    },
+    replace: async (input) => {
+      erased.push(input);
+      throw new AppError('UNSUPPORTED', { message: 'the test has recorded the request' });
+    },
   };
-  const wipe: typeof fake.wipe = (input, mutation) => {
-    erased.push(input);
-    return fake.wipe(input, mutation);
-  };
-  const replace: typeof fake.replace = (input, mutation) => {
-    erased.push(input);
-    return fake.replace(input, mutation);
-  };
-  const services = fakeServices({ hostDisks: { ...fake, createPool, wipe, replace } });
-  const local = { restart: () => undefined, state: () => ({}) as never };
-  const socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
-  onTestFinished(() => socket.close({ graceMs: 100 }).then(() => rm(directory, { recursive: true })));
-  await socket.listen(path.join(directory, 's'));
-  const args = ['--socket', path.join(directory, 's'), 'host', 'disk', ...command.split(' ')];
-  return { ...(await runCommand(args, answer === undefined ? {} : { answer })), erased };
+  replica.services = { hostDisks };
+  return { ...(await replica.run(`host disk ${command}`, answer === undefined ? {} : { answer })), erased };
 };
 
 describe('quorate host disk', () => {

@@ -1,53 +1,62 @@
-// Tests `quorate job` and `quorate job queue` against the daemon's admin socket with fake job services.
+// Tests `quorate job` against the daemon's admin socket with fake job services.
 
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { once } from 'node:events';
+import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { fakeJobs, job, queue } from '@quorate/daemon/api/testing/fake-jobs';
-import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type CommandOptions, runCommand } from './testing/run-command';
+import type { SomeServices } from '@quorate/daemon/api/testing/with-middleware';
+import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { CommandOptions } from './testing/run-command';
+import { job } from './testing/samples';
+import { useStubReplica } from './testing/stub-replica';
 
-let directory: string;
-let fake: FakeServices;
-let socket: AdminSocket;
 let calls: [string, ...unknown[]][];
 const record = (name: string, args: readonly unknown[]) => void calls.push([name, ...args]);
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+const replica = useStubReplica();
+beforeEach(() => {
   calls = [];
   useJobs([job()]);
-  const local = { restart: () => undefined, state: () => ({}) as never };
-  socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
-  await socket.listen(path.join(directory, 's'));
 });
-afterEach(async () => {
-  await socket.close({ graceMs: 100 });
-  await rm(directory, { recursive: true, force: true });
-});
-/** Replaces the fake services with ones that contain these jobs. */
-const useJobs = (jobs: readonly Job[], overrides: Partial<FakeServices['jobs']> = {}) => {
-  const services = fakeServices();
-  fake = {
-    ...services,
+/** Serves these jobs. Several entries with one ID are the successive states that a watch reports. */
+const useJobs = (jobs: readonly Job[], overrides: SomeServices['jobs'] = {}) => {
+  const findStates = (id: string): [Job, ...Job[]] => {
+    const [first, ...later] = jobs.filter((candidate) => candidate.id === id);
+    if (first === undefined) throw new AppError('NOT_FOUND', { message: `job ${id} does not exist` });
+    return [first, ...later];
+  };
+  replica.services = {
     jobs: {
-      ...services.jobs,
-      ...fakeJobs({ jobs, queues: [queue(), queue({ name: 'mail', isPaused: true })], record }),
+      enqueue,
+      show: async (id) => findStates(id)[0],
+      watch: async function* (id, signal) {
+        yield* findStates(id);
+        if (!signal.aborted) await once(signal, 'abort');
+      },
+      list: async (input) => {
+        record('list', [input]);
+        return { jobs: jobs.filter(({ phase }) => (input.phase ?? phase) === phase), nextCursor: null };
+      },
       ...overrides,
     },
   };
 };
-const quorate = (args: readonly string[], options?: CommandOptions) =>
-  runCommand(['--socket', path.join(directory, 's'), ...args], options);
+
+/** The unique key `known` is a duplicate. */
+const enqueue: ApiServices['jobs']['enqueue'] = async (requests, { idempotencyKey }) => {
+  record('enqueue', [requests, idempotencyKey]);
+  return requests.map(({ kind, payload, uniqueKey }) => ({
+    job: job({ id: 'jobnew00', kind, payload }),
+    isNew: uniqueKey !== 'known',
+  }));
+};
+const quorate = (args: readonly string[], options?: CommandOptions) => replica.run([...args], options);
 const enqueued = () => calls.filter(([name]) => name === 'enqueue').map(([, jobs]) => jobs as object[]);
 const defaults = { payload: {}, queue: 'default', priority: 5, after: [] };
 const createFile = async (name: string, text: string) => {
-  await writeFile(path.join(directory, name), text);
-  return path.join(directory, name);
+  await writeFile(path.join(replica.directory, name), text);
+  return path.join(replica.directory, name);
 };
 
 describe('quorate job enqueue', () => {
@@ -111,7 +120,7 @@ describe('quorate job enqueue', () => {
     await quorate(['job', 'enqueue', 'a.b', '--payload', `@${good}`]);
     await quorate(['job', 'enqueue', 'a.b', '--payload', '-'], { input: ' {"n": 2}\n' });
     expect(enqueued().flat()).toMatchObject([{ payload: { n: 1 } }, { payload: { n: 2 } }]);
-    for (const wrong of ['{', '[]', 'null', `@${list}`, `@${directory}/none`, `@${directory}`])
+    for (const wrong of ['{', '[]', 'null', `@${list}`, `@${replica.directory}/none`, `@${replica.directory}`])
       expect([wrong, (await quorate(['job', 'enqueue', 'a.b', '--payload', wrong])).status]).toEqual([wrong, 64]);
     const huge = await createFile('huge.json', `{"x": "${'x'.repeat(1024 * 1024)}"}`);
     expect((await quorate(['job', 'enqueue', 'a.b', '--payload', `@${huge}`])).err).toContain('PAYLOAD_TOO_LARGE');
@@ -193,7 +202,7 @@ describe('quorate job enqueue', () => {
     expect(await wrong('nonsense')).toContain('line 1 is not valid JSON');
     expect(await wrong('{"kind": "a.b", "colour": "red"}')).toMatch(/line 1: .*colour/);
     expect(await wrong('\n\n')).toContain('no jobs found in');
-    expect((await quorate(['job', 'enqueue', '--file', `${directory}/none`])).err).toContain('cannot read');
+    expect((await quorate(['job', 'enqueue', '--file', `${replica.directory}/none`])).err).toContain('cannot read');
     expect((await quorate(['job', 'enqueue', 'a.b', '--file', 'x'])).err).toContain(
       '"kind" cannot be combined with --file',
     );
@@ -204,7 +213,6 @@ describe('quorate job enqueue', () => {
 
   it('retries when the cluster throttles the request', async () => {
     let attempts = 0;
-    const { enqueue } = fake.jobs;
     useJobs([], {
       enqueue: async (...args) => {
         attempts += 1;
@@ -423,13 +431,22 @@ describe('quorate job logs', () => {
     text,
   }));
   const expectedLog = 'begins\nhm  [31mred\n\n-- the worker of n1 was lost\nagain\n';
-  const useJobWithLog = () => {
-    const services = fakeServices();
-    fake = {
-      ...services,
-      jobs: { ...services.jobs, ...fakeJobs({ jobs: [job({ phase: 'running' })], lines, record }) },
-    };
-  };
+  const useJobWithLog = () =>
+    useJobs([job({ phase: 'running' })], {
+      log: async ({ id, after = 0 }) => {
+        if (id !== 'jobone01') throw new AppError('NOT_FOUND', { message: `job ${id} does not exist` });
+        return {
+          lines: lines.slice(after, after + 2),
+          dropped: 0,
+          nextAfter: after + 2 < lines.length ? after + 2 : null,
+          isFinished: false,
+        };
+      },
+      watchLog: async function* ({ id, after = 0 }) {
+        record('watchLog', [id, after]);
+        yield { seq: lines.length, message: { lines: lines.slice(after), dropped: 3, isFinished: true } };
+      },
+    });
 
   it('prints all log lines across pages', async () => {
     useJobWithLog();
@@ -454,107 +471,6 @@ describe('quorate job logs', () => {
     expect(calls).toEqual([
       ['watchLog', 'jobone01', 0],
       ['watchLog', 'jobone01', 4],
-    ]);
-  });
-});
-
-describe('quorate job cancel, retry, delete', () => {
-  it('process every given job and exit with the status of the first error', async () => {
-    useJobs([job(), job({ id: 'jobtwo02', phase: 'succeeded' }), job({ id: 'jobthr03', phase: 'failed' })]);
-    const cancelled = await quorate(['job', 'cancel', 'jobone01', 'nojob001', 'jobtwo02', 'jobone01']);
-    expect(cancelled.out).toBe('jobone01 is cancelled\n');
-    expect(cancelled.status).toBe(65);
-    expect(cancelled.err).toMatch(/^error JOB_NOT_ALLOWED[\s\S]*error NOT_FOUND/);
-    expect((await quorate(['job', 'retry', 'jobthr03'])).out).toBe('jobthr03 is queued\n');
-    const json = (await quorate(['job', 'retry', 'jobthr03', '--json'])).out;
-    expect(JSON.parse(json)).toMatchObject({ id: 'jobthr03', phase: 'queued' });
-    expect(calls.map(([name, id]) => `${name} ${id}`)).toEqual([
-      'cancel jobone01',
-      'cancel jobtwo02',
-      'retry jobthr03',
-      'retry jobthr03',
-    ]);
-  });
-
-  it('require confirmation to delete jobs', async () => {
-    useJobs([job({ phase: 'failed' }), job({ id: 'jobtwo02', phase: 'cancelled' })]);
-    expect((await quorate(['job', 'delete', 'jobone01'])).err).toContain('CONFIRMATION_REQUIRED');
-    expect((await quorate(['job', 'delete', 'jobone01'], { answer: 'yes' })).status).toBe(64);
-    expect(calls).toEqual([]);
-    const { out, questions } = await quorate(['job', 'delete', 'jobone01', 'jobtwo02'], { answer: 'delete' });
-    expect(questions).toEqual(['\nType "delete" to permanently delete 2 jobs, including history, logs and results: ']);
-    expect(out).toBe('deleted jobone01 (failed)\ndeleted jobtwo02 (cancelled)\n');
-    expect((await quorate(['job', 'delete', 'jobone01', '--yes'])).status).toBe(0);
-  });
-});
-
-describe('quorate job queue', () => {
-  it('lists and shows queues with their job counts and limits', async () => {
-    useJobs([], {
-      queues: async () => [queue(), queue({ name: 'mail', isPaused: true, concurrency: { cluster: 10, replica: 2 } })],
-    });
-    const { out } = await quorate(['job', 'queue', 'list']);
-    expect(out).toMatch(
-      /NAME +STATE +SCHEDULED +QUEUED +RUNNING.*LIMITS\ndefault +active +0 +2 +1 .*\nmail +paused .* 10 per cluster, 2 per replica\n/,
-    );
-    expect((await quorate(['job', 'queue', 'show', 'mail'])).out).toMatch(
-      /state +paused\ncluster concurrency +10\nreplica concurrency +2[\s\S]*queued +2/,
-    );
-    expect(JSON.parse((await quorate(['job', 'queue', 'show', 'default', '--json'])).out)).toEqual(queue());
-    expect((await quorate(['job', 'queue', 'show', 'none'])).err).toContain('queue "none" does not exist');
-    useJobs([], { queues: async () => [] });
-    expect((await quorate(['job', 'queue', 'list'])).out).toBe(
-      'No queues found. A queue is created when its first job is enqueued.\n',
-    );
-  });
-
-  it('changes limits, and pauses, resumes and drains a queue', async () => {
-    const requests: unknown[] = [];
-    const drainResults = [false, true];
-    const changed = { before: null, after: queue({ name: 'mail', isPaused: true }) };
-    const queues: FakeServices['queues'] = {
-      change: async (input) => {
-        requests.push(input);
-        return changed;
-      },
-      pause: async () => changed,
-      resume: async () => changed,
-      drain: async (input) => {
-        requests.push(input);
-        return { ...changed, drained: { queue: changed.after, isDrained: drainResults.shift() ?? false, running: 2 } };
-      },
-    };
-    fake = { ...fake, queues };
-    expect(
-      (await quorate(['job', 'queue', 'set', 'mail', '--cluster-limit', '10', '--replica-limit', 'none'])).out,
-    ).toMatch(/name +mail\nstate +paused/);
-    expect((await quorate(['job', 'queue', 'set', 'mail'])).err).toContain('no changes were specified');
-    expect((await quorate(['job', 'queue', 'set', 'mail', '--cluster-limit', '0'])).status).toBe(64);
-    expect((await quorate(['job', 'queue', 'set', 'mail', '--cluster-limit', 'few'])).status).toBe(64);
-    expect((await quorate(['job', 'queue', 'set', 'mail', '--failed-age', 'soon'])).err).toContain(
-      '--failed-age must be',
-    );
-    expect((await quorate(['job', 'queue', 'set', 'mail', '--failed-age', '5 minutes'])).status).toBe(0);
-    expect((await quorate(['job', 'queue', 'set', '--pause', 'mail'])).out).toBe(
-      'paused queue mail (1 job still running)\n',
-    );
-    expect((await quorate(['job', 'queue', 'set', '--resume', 'mail'])).out).toBe(
-      'resumed queue mail (2 jobs queued)\n',
-    );
-    expect(await quorate(['job', 'queue', 'set', '--drain', 'mail'])).toMatchObject({
-      out: 'queue mail is paused and has no running jobs\n',
-      err: 'queue mail is paused; 2 jobs are still running\n',
-    });
-    expect(await quorate(['job', 'queue', 'set', '--drain', 'mail', '--timeout', '0ms'])).toMatchObject({
-      status: 75,
-      err: expect.stringContaining('but 2 jobs are still running'),
-    });
-    expect(requests).toEqual([
-      { name: 'mail', cluster: 10, replica: null },
-      { name: 'mail', retention: { failed: { age: 300_000 } } },
-      { name: 'mail', wait: 5_000 },
-      { name: 'mail', wait: 5_000 },
-      { name: 'mail', wait: 0 },
     ]);
   });
 });

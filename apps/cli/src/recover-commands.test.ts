@@ -1,28 +1,96 @@
 // Tests `quorate cluster recover` (quorum recovery) against the daemon's admin socket with a fake recovery service.
 
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
-import type { RecoveryStatus } from '@quorate/core/api/recovery';
+import type { RecoveryPlanOutput, RecoveryReport, RecoveryStatus } from '@quorate/core/api/recovery';
+import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { recovered, recoveryPlan, recoveryReport, recoveryStatus } from '@quorate/daemon/api/testing/fake-recovery';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
 import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type CommandOptions, runCommand } from './testing/run-command';
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { CommandOptions } from './testing/run-command';
+import { useStubReplica } from './testing/stub-replica';
 
-let directory: string;
-let socket: AdminSocket;
+/** Builds the report of a surviving replica. The default is n1. */
+const survivorReport = (overrides: Partial<SurvivorReport> = {}): SurvivorReport => ({
+  v: 1,
+  clusterId: 'c0ffee00c0ffee00',
+  generation: 1,
+  memberName: 'n1',
+  memberId: '1a',
+  raftTerm: '4',
+  lastTerm: '4',
+  lastIndex: '1211',
+  commitIndex: '1210',
+  lastWriteAtMs: 1_780_000_000_000,
+  takenAtMs: 1_780_000_060_000,
+  hasCaKey: true,
+  members: ['1a', '2a', '3a'].map((id) => ({ id, name: `n${id.slice(0, 1)}`, role: 'voter' as const })),
+  ...overrides,
+});
+
+const recoveryReport = (): RecoveryReport => ({
+  members: [1, 2, 3].map((n) => ({
+    ...{ id: `${n}a`, name: `n${n}`, isSelf: n === 1, role: 'voter', reachableAddresses: [], rejection: null },
+    ...(n === 1 ? { report: survivorReport(), generation: 1 } : { report: null, generation: null }),
+  })),
+});
+
+/** Builds a plan to recover the cluster from n1. */
+const recoveryPlan = (overrides: Partial<RecoveryPlanOutput> = {}): RecoveryPlanOutput => ({
+  memberName: 'n1',
+  clusterId: 'c0ffee00c0ffee00',
+  fromGeneration: 1,
+  toGeneration: 2,
+  ...recoveryReport(),
+  survivors: [{ ...survivorReport(), entriesBehind: '0' }],
+  mostRecent: 'n1',
+  missing: ['n2', 'n3'],
+  losses: ['writes acknowledged only by n2 and n3 after 2026-05-28 20:26:40 UTC, the time of the last log write on n1'],
+  blockers: [],
+  replicasToStop: [],
+  pauseWarning: null,
+  confirmation: 'n1-g2',
+  ...overrides,
+});
+
+/** Builds the status of a replica that lost quorum 45 seconds ago and has not started a recovery. */
+const recoveryStatus = (overrides: Partial<RecoveryStatus> = {}): RecoveryStatus => ({
+  name: 'n1',
+  generation: 1,
+  lostForMs: 45_000,
+  neededMs: 20_000,
+  rejection: null,
+  recovery: null,
+  ...overrides,
+});
+
+/** Builds the `recovery` field of a status. By default, the recovery has completed. */
+const recovered = (
+  overrides: Partial<NonNullable<RecoveryStatus['recovery']>> = {},
+): NonNullable<RecoveryStatus['recovery']> => ({
+  by: 'ada',
+  requestedAt: '2026-05-28T20:27:40.000Z',
+  outcome: 'done',
+  phase: 'done',
+  fromGeneration: 1,
+  toGeneration: 2,
+  losses: [],
+  verification: { revision: '843', keys: '412' },
+  folder: '20260528T202741Z-g1',
+  problem: null,
+  isPast: false,
+  steps: [
+    { at: '2026-05-28T20:27:40.000Z', text: 'requested by ada: this replica becomes the only member of the cluster' },
+  ],
+  ...overrides,
+});
+
 let requests: unknown[];
 let plan: ReturnType<typeof recoveryPlan>;
 /** The successive results of the status call. The last one repeats, and an error is thrown instead of returned. */
 let statuses: (RecoveryStatus | AppError)[];
 
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
+const replica = useStubReplica();
+beforeEach(() => {
   requests = [];
   plan = recoveryPlan();
   statuses = [recoveryStatus()];
@@ -40,16 +108,10 @@ beforeEach(async () => {
       return recoveryStatus();
     },
   };
-  const local = { restart: () => undefined, state: () => ({}) as never };
-  socket = await createAdminSocket({ services: () => ({ ...fakeServices(), recovery }), local, logger: silentLogger });
-  await socket.listen(path.join(directory, 's'));
-});
-afterEach(async () => {
-  await socket.close({ graceMs: 100 });
-  await rm(directory, { recursive: true, force: true });
+  replica.services = { recovery };
 });
 const recover = (args: readonly string[], options?: CommandOptions) =>
-  runCommand(['--socket', path.join(directory, 's'), 'recover', ...args], options);
+  replica.run(['cluster', 'recover', ...args], options);
 
 const completedStatus = recoveryStatus({
   generation: 2,
@@ -60,10 +122,10 @@ const completedStatus = recoveryStatus({
 
 describe('quorate cluster recover status --report and plan', () => {
   it('show the surviving replicas, their Raft log positions, and the possible data loss', async () => {
-    const report = await recover(['report']);
+    const report = await recover(['status', '--report']);
     expect(report.out).toMatch(/n1 +this replica +4 +1211 +2026-/);
     expect(report.out).toMatch(/n2 +unreachable +- +- +-/);
-    const { out, status } = await recover(['plan']);
+    const { out, status } = await recover(['apply', '--dry-run']);
     expect(status).toBe(0);
     expect(out).toContain('n1 will become the only replica of cluster c0ffee00c0ffee00 (generation 1 → 2)');
     expect(out).toContain('- writes acknowledged only by n2 and n3');
@@ -80,12 +142,12 @@ describe('quorate cluster recover status --report and plan', () => {
         { id: 'other-members', detail: 'n3 answers at https://n3:2380', fix: 'Stop quorated on n3.', verdict: 'fail' },
       ],
     });
-    const { out } = await recover(['plan']);
+    const { out } = await recover(['apply', '--dry-run']);
     expect(out).toContain('No acknowledged writes will be lost.');
     expect(out).toContain('Replicas that will be stopped: n2');
     expect(out).toContain('Warning: the recovery can pause 1 running VM');
     expect(out).toContain('fail  other-members  n3 answers at https://n3:2380\n      fix: Stop quorated on n3.');
-    expect(JSON.parse((await recover(['plan', '--json'])).out)).toMatchObject({ replicasToStop: ['n2'] });
+    expect(JSON.parse((await recover(['apply', '--dry-run', '--json'])).out)).toMatchObject({ replicasToStop: ['n2'] });
   });
 });
 

@@ -2,17 +2,16 @@
 
 import { expect, it } from 'vitest';
 import { runQuorate } from './run';
-import { useFakeDaemon } from './testing/fake-daemon';
+import { useStubReplica } from './testing/stub-replica';
 
-const daemon = useFakeDaemon();
+const replica = useStubReplica();
 
 it('reports an unknown outcome on standard error if a change fails with an internal error', async () => {
-  const start = () => Promise.reject(new Error('a bug'));
-  daemon.fake = { ...daemon.fake, clusterShutdown: { ...daemon.fake.clusterShutdown, start } };
-  expect(await daemon.run(['cluster', 'shutdown', '--yes'])).toMatchObject({
+  replica.services = { kv: { put: () => Promise.reject(new Error('a bug')) } };
+  expect(await replica.run('kv put a 1')).toMatchObject({
     status: 13,
     out: '',
-    err: expect.stringMatching(/^OUTCOME_UNKNOWN: .*clusterShutdown.start/),
+    err: expect.stringMatching(/^OUTCOME_UNKNOWN: .*kv.put/),
   });
 });
 
@@ -21,7 +20,7 @@ it('reports an internal error if the event loop becomes empty while a command wa
     const terminal = { ...deps.terminal, readInput: () => new Promise<string>(() => undefined) };
     return runQuorate(args, { ...deps, terminal, stalled: Promise.resolve() });
   };
-  expect(await daemon.run(['apply', '-f', '-'], { execute })).toMatchObject({
+  expect(await replica.run(['apply', '-f', '-'], { execute })).toMatchObject({
     status: 70,
     err: expect.stringContaining('INTERNAL: the command stopped before it had finished'),
   });

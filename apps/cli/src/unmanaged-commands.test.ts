@@ -1,11 +1,11 @@
 /** Tests `quorate vm unmanaged` against an API with one unmanaged VM. */
+
 import type { UnmanagedVm } from '@quorate/core/api/unmanaged-vms';
-import { ADMIN_TOKEN } from '@quorate/daemon/api/testing/fake-access';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
-import { servePublic } from '@quorate/daemon/api/testing/serve-public';
-import { expect, it, onTestFinished } from 'vitest';
-import { runCommand } from './testing/run-command';
+import type { SomeServices } from '@quorate/daemon/api/testing/with-middleware';
+import { expect, it } from 'vitest';
+import { useStubReplica } from './testing/stub-replica';
+
+const replica = useStubReplica();
 
 const ID = '0b5e7c1a-3d2f-4a6b-8c9d-1e2f3a4b5c6d';
 const VM: UnmanagedVm = {
@@ -15,8 +15,7 @@ const VM: UnmanagedVm = {
 
 const connect = async () => {
   const requests: object[] = [];
-  const vms: ReturnType<typeof fakeVms> = {
-    ...fakeVms(),
+  const vms: SomeServices['vms'] = {
     listUnmanaged: async () => ({ items: [VM] }),
     adoptUnmanaged: async (input) => {
       requests.push(input);
@@ -27,22 +26,22 @@ const connect = async () => {
       return { node: 'n1', id: ID };
     },
   };
-  const { url, close } = await servePublic({ fake: fakeServices({ vms }) });
-  onTestFinished(close);
-  const quorate = (line: string) =>
-    runCommand(['vm', 'unmanaged', ...line.split(' '), '--endpoint', url], { env: { QUORATE_TOKEN: ADMIN_TOKEN } });
+  replica.services = { vms };
+  const quorate = (line: string) => replica.run(`vm ${line}`);
   return { quorate, requests };
 };
 
 it('lists an unmanaged VM and explains the reason', async () => {
   const { quorate } = await connect();
-  expect((await quorate('list')).out).toMatch(/stray +running +unsigned.*unsigned: The node has no signed record/s);
+  expect((await quorate('list --unmanaged')).out).toMatch(
+    /stray +running +unsigned.*unsigned: The node has no signed record/s,
+  );
 });
 
 it('adopts a VM with a name, labels and networks', async () => {
   const { quorate, requests } = await connect();
   const options = '--to-project shop --name db --label tier=db --nic 0=default --no-wait';
-  expect(await quorate(`adopt n1 ${ID} ${options}`)).toMatchObject({ status: 0 });
+  expect(await quorate(`unmanaged adopt n1 ${ID} ${options}`)).toMatchObject({ status: 0 });
   expect(requests).toMatchObject([
     { node: 'n1', id: ID, toProject: 'shop', newName: 'db', labels: { tier: 'db' }, nics: [{ slot: 0 }] },
   ]);
@@ -50,7 +49,7 @@ it('adopts a VM with a name, labels and networks', async () => {
 
 it('discards a VM only after a confirmation', async () => {
   const { quorate, requests } = await connect();
-  expect((await quorate(`discard n1 ${ID}`)).err).toContain('CONFIRMATION_REQUIRED');
-  expect((await quorate(`discard n1 ${ID} --yes`)).out).toContain('Its volumes were not deleted');
+  expect((await quorate(`unmanaged discard n1 ${ID}`)).err).toContain('CONFIRMATION_REQUIRED');
+  expect((await quorate(`unmanaged discard n1 ${ID} --yes`)).out).toContain('Its volumes were not deleted');
   expect(requests).toEqual([{ node: 'n1', id: ID, confirm: ID }]);
 });

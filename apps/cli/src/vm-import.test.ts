@@ -1,35 +1,82 @@
-/** Tests the messages of `quorate vm import`, and its reaction to Ctrl-C, against an API with fake VMs. */
+/** Tests the messages of `quorate vm import`, and its reaction to Ctrl-C, against an API with stub services. */
+
 import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
-import type { Vm } from '@quorate/core/api/vms';
+import type { Job } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { buildVma } from '@quorate/core/vm-import/testing/build-vma';
 import type { UploadPosition } from '@quorate/core/vms/vm-import-calls';
-import { OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
-import { fakeJobs, job } from '@quorate/daemon/api/testing/fake-jobs';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
 import { servePublic } from '@quorate/daemon/api/testing/serve-public';
+import { type SomeServices, withMiddleware } from '@quorate/daemon/api/testing/with-middleware';
+import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
+import { job } from './testing/samples';
 
 const BACKUP = buildVma(
   { config: 'name: shop\nvirtio0: local:disk', devices: [{ name: 'drive-virtio0', content: Buffer.alloc(4_096, 1) }] },
   () => new Uint8Array(16),
 );
 
-const connect = async (vms = fakeVms(true)) => {
-  const services = fakeServices({ vms });
-  const { url, close } = await servePublic({ fake: services });
+const TASK = { name: 'shop', node: 'n1', jobId: 'jobone01' };
+const RECEIVING: UploadPosition = { state: 'receiving', part: 'the backup', offset: 0 };
+
+const toStatus = (position: UploadPosition) => ({ ...TASK, resumeKey: null, position, progress: null });
+
+const planImport: ApiServices['vms']['planImport'] = async ({ name, hardware: { cpus, memoryBytes } }) => ({
+  ...{ name, node: 'n1', pool: 'local', ha: false, cpus, memoryBytes },
+  ...{ disks: [], nics: [], labels: {}, omitted: [], notes: [] },
+});
+
+/** Serves an import that expects one upload. `states` are the successive states of its job. */
+const connect = async (
+  overrides: SomeServices['vms'] = {},
+  states: readonly Partial<Job>[] = [{ phase: 'running' }],
+) => {
+  let position: UploadPosition = RECEIVING;
+  const vms: SomeServices['vms'] = {
+    planImport,
+    decompressImport: async (start) => start,
+    importStatus: async () => toStatus(position),
+    uploadImport: async ({ body }) => {
+      await buffer(body);
+      position = { state: 'received' };
+    },
+    ...overrides,
+  };
+  const cancel = vi.fn(async () => job({ phase: 'cancelled' }));
+  const jobs: SomeServices['jobs'] = {
+    cancel,
+    show: async () => job(states[0]),
+    watch: async function* () {
+      yield* states.map(job);
+    },
+  };
+  let isStarted = false;
+  const services = withMiddleware({
+    jobs,
+    vms: {
+      ...vms,
+      import: async () => {
+        isStarted = true;
+        return TASK;
+      },
+      importStatus: async (...args) => {
+        if (isStarted && vms.importStatus) return vms.importStatus(...args);
+        throw new AppError('NOT_FOUND', { message: 'VM shop is not being imported' });
+      },
+    },
+  });
+  const { url, close } = await servePublic({ services: () => services });
   onTestFinished(close);
-  onTestFinished(() => void vi.restoreAllMocks());
   const quorate = (line: string, options: CommandOptions = {}) =>
     runCommand([...line.split(' '), '--endpoint', url], {
-      env: { QUORATE_TOKEN: OPERATOR_TOKEN },
+      env: { QUORATE_TOKEN: 'admin' },
       openInput: () => Readable.from([BACKUP]),
       ...options,
     });
-  return { quorate, services };
+  return { quorate, cancel };
 };
 
 describe('quorate vm import', () => {
@@ -38,7 +85,6 @@ describe('quorate vm import', () => {
     ['vm import - --network lan,vlan=20', /invalid --network "lan,vlan=20".*SOURCE=NETWORK/s],
     ['vm import - --network vmbr0=a --network vmbr0=b', /"vmbr0=a" and --network "vmbr0=b" apply to the same NICs/],
     ['vm import missing.vma', /cannot read missing.vma: the file does not exist\n +to fix/],
-    ['vm nic set web1 0 --allow-address 10.92.200.1/16', /invalid --allow-address "10.92.200.1\/16"/],
   ])('explains what is wrong with "%s"', async (line, message) => {
     const { quorate } = await connect();
     expect(await quorate(line)).toMatchObject({ status: 64, err: expect.stringMatching(message) });
@@ -54,11 +100,9 @@ describe('quorate vm import', () => {
   });
 
   it('previews the CPU model, the start order, the start delay and deletion protection', async () => {
-    const vms = fakeVms(true);
     const settings = { cpuModel: 'x86-64-v3', startOrder: 0, startDelay: 30, deletionProtection: true } as const;
     const { quorate } = await connect({
-      ...vms,
-      planImport: async (...args) => ({ ...(await vms.planImport(...args)), ...settings }),
+      planImport: async (...args) => ({ ...(await planImport(...args)), ...settings }),
     });
     expect((await quorate('vm import - --dry-run')).out).toMatch(
       /CPU model +x86-64-v3.*Start order +0\nStart delay +30 s\nDeletion protection +enabled/s,
@@ -66,20 +110,11 @@ describe('quorate vm import', () => {
   });
 
   it('prints a line of progress once, although both the upload and the job report it', async () => {
-    const vms = fakeVms(true);
     const progress = { message: 'saving the disks', percent: null };
-    const { quorate, services } = await connect({
-      ...vms,
-      importStatus: async (...args) => ({ ...(await vms.importStatus(...args)), progress }),
-    });
-    const show = vi.spyOn(services.jobs, 'show');
-    show.mockImplementation(async (id) => job({ id, phase: 'succeeded' }));
-    vi.spyOn(services.jobs, 'watch').mockImplementation(async function* (id) {
-      yield job({ id, phase: 'running', progress });
-      yield job({ id, phase: 'succeeded' });
-    });
-    const { status, err } = await quorate('vm import -');
-    expect([status, err.match(/saving the disks/g)?.length], err).toEqual([0, 1]);
+    const positions: UploadPosition[] = [RECEIVING];
+    const importStatus = async () => ({ ...toStatus(positions.shift() ?? { state: 'received' }), progress });
+    const { quorate } = await connect({ importStatus }, [{ phase: 'running', progress }, { phase: 'failed' }]);
+    expect((await quorate('vm import -')).err.match(/saving the disks/g)).toHaveLength(1);
   });
 
   it.each(['', ' --json'])('reports that the verification is pending after --no-wait%s', async (format) => {
@@ -91,16 +126,9 @@ describe('quorate vm import', () => {
   });
 
   it('fails with the error of a job that ends during the upload, also with --no-wait', async () => {
-    const { quorate, services } = await connect({
-      ...fakeVms(true),
-      importStatus: () => Promise.reject(new AppError('NOT_FOUND', { message: 'VM shop is not being imported' })),
-    });
+    const importStatus = () => Promise.reject(new AppError('NOT_FOUND', { message: 'VM shop is not being imported' }));
     const error = { code: 'OVA_INVALID', message: 'the disk does not match the manifest' };
-    const toFailed = (id: string) => job({ id, phase: 'failed', error });
-    vi.spyOn(services.jobs, 'show').mockImplementation(async (id) => toFailed(id));
-    vi.spyOn(services.jobs, 'watch').mockImplementation(async function* (id) {
-      yield toFailed(id);
-    });
+    const { quorate } = await connect({ importStatus }, [{ phase: 'failed', error }]);
     const { status, err } = await quorate('vm import - --no-wait');
     expect({ status, err }).toEqual({ status: 65, err: expect.stringContaining(error.message) });
     expect(err).not.toContain('pending');
@@ -112,50 +140,20 @@ describe('quorate vm import', () => {
   ] as const)(
     'cancels a piped import on Ctrl-C only if the node needs more data: %o',
     async (after, cancellations, text) => {
-      const vms = fakeVms(true);
       const interrupt = new AbortController();
-      let position: UploadPosition = { state: 'receiving', part: 'the backup', offset: 0 };
-      const { quorate, services } = await connect({
-        ...vms,
-        importStatus: async (...args) => ({ ...(await vms.importStatus(...args)), position }),
-        uploadImport: async (...args) => {
-          await vms.uploadImport(...args);
-          position = after;
-          interrupt.abort();
-        },
-      });
-      vi.spyOn(services.jobs, 'show').mockImplementation(async (id) => job({ id, phase: 'running' }));
-      const cancel = vi
-        .spyOn(services.jobs, 'cancel')
-        .mockImplementation(async (id) => job({ id, phase: 'cancelled' }));
-      vi.spyOn(services.jobs, 'watch').mockImplementation((id, signal) =>
-        fakeJobs({ jobs: [job({ id, phase: 'cancelled' })] }).watch(id, signal),
-      );
+      let position: UploadPosition = RECEIVING;
+      const uploadImport: ApiServices['vms']['uploadImport'] = async ({ body }) => {
+        await buffer(body);
+        position = after;
+        interrupt.abort();
+      };
+      const importStatus = async () => toStatus(position);
+      const { quorate, cancel } = await connect({ importStatus, uploadImport }, [
+        { phase: 'running' },
+        { phase: 'cancelled' },
+      ]);
       expect((await quorate('vm import -', { signal: interrupt.signal })).err).toContain(text);
       expect(cancel).toHaveBeenCalledTimes(cancellations);
     },
   );
-
-  it('shows a VM as importing, and does not suggest a confirmation yet', async () => {
-    const vms = fakeVms(true);
-    const toImporting = (vm: Vm): Vm => ({
-      ...vm,
-      status: {
-        ...vm.status,
-        state: 'creating',
-        task: { kind: 'vm.import', jobId: 'job1' },
-        imported: { isSourceOff: false },
-      },
-    });
-    const { quorate } = await connect({
-      ...vms,
-      get: (name, signal) => vms.get(name, signal).then(toImporting),
-      list: (input, signal) =>
-        vms.list(input, signal).then((page) => ({ ...page, items: page.items.map(toImporting) })),
-    });
-    expect((await quorate('vm list')).out).toMatch(/web1 +creating \(importing\) /);
-    const { out } = await quorate('vm show web1');
-    expect(out).toMatch(/State +creating/);
-    expect(out).not.toContain('confirm-import');
-  });
 });

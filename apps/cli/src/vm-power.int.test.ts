@@ -113,8 +113,8 @@ describe.skipIf(installedQemu === null)('VM power commands', () => {
     const { pid } = await getStatus('web');
     expect(await outputOf('host set --unschedulable n1')).toContain('Host n1 accepts no new VMs.');
     expect(await outputOf('node get')).toMatch(/n1 +cordoned/);
-    expect(await outputOf('status')).toMatch(/Nodes +1 \(1 cordoned\)\nVMs +1 \(1 running\)/);
-    expect(await outputOf('status')).toMatch(
+    expect(await outputOf('status')).toMatch(/VMs +1 \(1 running\)/);
+    expect(await outputOf('status -o wide')).toMatch(
       /1 VM is not protected[\s\S]*web on n1: HA is disabled[\s\S]*web: no backup/,
     );
     expect(await getStatus('web')).toMatchObject({ state: 'running', pid });

@@ -160,7 +160,7 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
 
   it("lists a node's VMs and backups before the node is removed", async () => {
     expect(await getCliError(1, 'host remove quorate-0 --yes')).toMatch(
-      /quorate-0 still has these VMs: .*web1; quorate-0 stores the only copy of backups of these VMs: spare/,
+      /quorate-0 still has these VMs: .*web1\. quorate-0 stores the only copy of backups of these VMs: spare/,
     );
     expect(await runCli(1, 'host remove quorate-0 --force --yes')).toMatch(/VMs removed from the cluster: .*web1/);
   });

@@ -9,7 +9,12 @@ import {
   nameHostOperation,
   PlanHostOperationInputSchema,
 } from '@quorate/core/api/host-operations';
-import { ListHostsOutputSchema, ListHostUpdatesOutputSchema, NamedHostSchema, EndHostMaintenanceOutputSchema } from '@quorate/core/api/hosts';
+import {
+  EndHostMaintenanceOutputSchema,
+  ListHostsOutputSchema,
+  ListHostUpdatesOutputSchema,
+  NamedHostSchema,
+} from '@quorate/core/api/hosts';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
 import { listDowntime } from '@quorate/core/vms/downtime';

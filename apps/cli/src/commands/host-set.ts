@@ -17,7 +17,7 @@ const setSchedulable = async (session: Session, name: string, isSchedulable: boo
   );
   const message = isSchedulable
     ? `Host ${name} is schedulable (state: ${formatNodeState(node)}).`
-    : `Host ${name} gets no new VMs. To allow them again, run "quorate host set ${name} --schedulable".`;
+    : `Host ${name} accepts no new VMs. To allow them again, run "quorate host set ${name} --schedulable".`;
   return { node, message };
 };
 

@@ -36,14 +36,21 @@ export const hostAddCommand: CommandFactory = (run) =>
         'vmsOnly',
       ),
     )
-    .addOption(new Option('--witness', 'add hosts that vote, but never lead and run no VMs').conflicts(['vmsOnly', 'standby']))
+    .addOption(
+      new Option('--witness', 'add hosts that vote, but never lead and run no VMs').conflicts(['vmsOnly', 'standby']),
+    )
     .addOption(new Option('--no-vms', 'add control plane hosts that run no VMs').conflicts('vmsOnly'))
     .option('--ttl <duration>', 'lifetime of the token, from 1m to 24h (default: 1h)')
     .option('--name <name>', 'description of the token')
     .action(
       run(async (session, { count, vmsOnly, vms, ...request }: CreateOptions) => {
         const maxUses = count === undefined ? undefined : parseMaxUses(count);
-        await createJoinToken(session, { ...request, ...(vms === false && { vms }), kind: vmsOnly ? 'node' : 'cluster', maxUses });
+        await createJoinToken(session, {
+          ...request,
+          ...(vms === false && { vms }),
+          kind: vmsOnly ? 'node' : 'cluster',
+          maxUses,
+        });
       }),
     );
 

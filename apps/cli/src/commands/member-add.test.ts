@@ -1,16 +1,13 @@
 // Tests `quorate host add` against a real admin socket that is backed by a fake adoption service.
 
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { AdoptState } from '@quorate/core/api/adopt';
 import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type CommandOptions, runCommand } from '../testing/run-command';
+import { beforeEach, describe, expect, it } from 'vitest';
+import type { CommandOptions } from '../testing/run-command';
+import { useStubReplica } from '../testing/stub-replica';
 
 const PASSED: JoinCheck = {
   id: 'name',
@@ -39,18 +36,11 @@ const STATE: AdoptState = {
   startedAt: '2026-01-02T03:04:05.000Z',
 };
 
-let directory: string;
 let credentialFile: string;
-let socket: AdminSocket | null = null;
-beforeEach(async () => {
-  directory = await mkdtemp(path.join(tmpdir(), 'quorate-add-'));
-  credentialFile = path.join(directory, 'secret');
-  await writeFile(credentialFile, 'secret-of-the-host\n');
-});
-afterEach(async () => {
-  await socket?.close({ graceMs: 100 });
-  socket = null;
-  await rm(directory, { recursive: true, force: true });
+const replica = useStubReplica();
+beforeEach(() => {
+  credentialFile = path.join(replica.directory, 'secret');
+  return writeFile(credentialFile, 'secret-of-the-host\n');
 });
 
 type AdoptRequest = {
@@ -70,7 +60,7 @@ const startFakeReplica = async (scenario: {
 }): Promise<AdoptRequest[]> => {
   const requests: AdoptRequest[] = [];
   const states = [...(scenario.states ?? [{ phase: 'promoted' as const }])];
-  const services: FakeServices = fakeServices({
+  replica.services = {
     adopt: {
       start: async (input) => {
         requests.push(input);
@@ -79,26 +69,12 @@ const startFakeReplica = async (scenario: {
       },
       state: async () => ({ ...STATE, ...(states.length > 1 ? states.shift() : states[0]) }),
     },
-  });
-  const local = { restart: () => undefined, state: () => ({}) as never };
-  socket = await createAdminSocket({ services: () => services, local, logger: silentLogger });
-  await socket.listen(path.join(directory, 'admin.sock'));
+  };
   return requests;
 };
 const runMemberAdd = (args: readonly string[], options?: CommandOptions) =>
-  runCommand(
-    [
-      '--socket',
-      path.join(directory, 'admin.sock'),
-      'cluster',
-      'member',
-      'add',
-      '--url',
-      'https://n4.example:8080',
-      '--credential-file',
-      credentialFile,
-      ...args,
-    ],
+  replica.run(
+    ['host', 'add', '--url', 'https://n4.example:8080', '--credential-file', credentialFile, ...args],
     options,
   );
 

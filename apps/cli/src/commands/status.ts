@@ -11,7 +11,7 @@ import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import { formatProblems, summarizeProblems } from '../view/incident';
 import { formatGaps, formatHosts, formatVerdict, summarizeGaps } from '../view/safety';
-import { formatKeyValues, type DisplayOptions } from '../view/table';
+import { type DisplayOptions, formatKeyValues } from '../view/table';
 import { type CommandFactory, defineCommand, ExitStatus, printResult } from './command';
 import { MAX_PAGE_SIZE } from './paging';
 import { watchByPolling } from './watch';
@@ -90,12 +90,21 @@ const formatStatus = ({ verdict, cluster, vms, safety, load }: Status, terminal:
     ['Protection', 'unavailable' in safety ? formatSummary(safety) : null],
     ...gaps,
     ['Control plane', `${quorum.reachable} of ${quorum.voters} hosts reachable, ${quorum.needed} required`],
-    ['Advice', advice.length === 0 ? null : `${advice[0]}${advice.length > 1 ? ` (and ${advice.length - 1} more)` : ''}`],
+    [
+      'Advice',
+      advice.length === 0 ? null : `${advice[0]}${advice.length > 1 ? ` (and ${advice.length - 1} more)` : ''}`,
+    ],
   ]);
   const hosts = report === null ? '' : formatHosts(report, 'hosts' in load ? load.hosts : [], terminal);
   const hasDetails = gaps.length + healthChecks.length + cluster.incidents.length > 0;
   const sections = terminal.isWide
-    ? [formatVerdict(verdict, terminal), formatProblems(cluster, terminal), hosts, totals, ...(report === null ? [] : formatGaps(report))]
+    ? [
+        formatVerdict(verdict, terminal),
+        formatProblems(cluster, terminal),
+        hosts,
+        totals,
+        ...(report === null ? [] : formatGaps(report)),
+      ]
     : [
         formatVerdict(verdict, terminal) + summarizeProblems(cluster, terminal),
         hosts,

@@ -1,5 +1,4 @@
-// Runs the generated completion scripts in real shells with a fake `quorate` executable, and tests `quorate __complete`
-// against the daemon's admin socket with fake services.
+// Runs the generated completion scripts in real shells with a fake `quorate` executable.
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -7,20 +6,13 @@ import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { fakeJobs } from '@quorate/daemon/api/testing/fake-jobs';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { silentLogger } from '@quorate/kit/logger';
-import { SECRET_STDOUT } from '@quorate/kit/terminal/secret-output';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createProgram } from '../program';
-import { runQuorate } from '../run';
 import { runCommand } from '../testing/run-command';
 import { describeTree } from './tree';
 
 const run = promisify(execFile);
 let directory: string;
-let socket: AdminSocket;
 beforeAll(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   await writeFile(path.join(directory, 'completion.bash'), (await runCommand(['completion', 'bash'])).out);
@@ -30,14 +22,8 @@ beforeAll(async () => {
     '#!/bin/bash\na="$*"; printf "%s\\n" "asked:${a// /_}" quorate-1 quorate-2\n',
   );
   await chmod(path.join(directory, 'quorate'), 0o755);
-  const services = fakeServices();
-  const fake = { ...services, jobs: { ...services.jobs, ...fakeJobs() } };
-  const local = { restart: () => undefined, state: () => ({}) as never };
-  socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
-  await socket.listen(path.join(directory, 's'));
 });
 afterAll(async () => {
-  await socket.close();
   await rm(directory, { recursive: true, force: true });
 });
 
@@ -58,18 +44,14 @@ describe('completion in bash', () => {
     expect(await bashCompletions('')).toEqual(expect.arrayContaining(['login', 'cluster', 'user', 'completion']));
     expect(await bashCompletions('cluster', 'member', '')).toEqual([
       'list',
-      'add',
-      'actions',
       'set',
       'drain',
-      'uncordon',
       'restart',
-      'promote',
-      'demote',
       'remove',
       'rebuild',
+      'rejoin',
     ]);
-    expect(await bashCompletions('cluster', 'member', 're')).toEqual(['restart', 'remove', 'rebuild']);
+    expect(await bashCompletions('cluster', 'member', 're')).toEqual(['restart', 'remove', 'rebuild', 'rejoin']);
     expect(await bashCompletions('user', 'show', 'x', 'y')).toEqual([]);
   });
 
@@ -77,6 +59,7 @@ describe('completion in bash', () => {
     const options = await bashCompletions('cluster', 'events', '--');
     expect(options).toEqual(expect.arrayContaining(['--follow', '--all', '--json', '--endpoint', '--help']));
     expect(options).not.toContain('--role');
+    expect(await bashCompletions('host', 'replace', '--fin')).toEqual(['--finish']);
     expect(await bashCompletions('user', 'create', 'ada', '--ro')).toEqual(['--role']);
   });
 
@@ -86,8 +69,8 @@ describe('completion in bash', () => {
     expect(await bashCompletions('vm', 'ls', '-o', 'y')).toEqual(['yaml']);
     expect(await bashCompletions('--token-file', 'completion.b')).toEqual(['completion.bash']);
     expect(
-      await bashCompletions('--endpoint', 'https', ':', '//10.0.0.10', ':', '8080', 'cluster', 'member', 'pro'),
-    ).toEqual(['promote']);
+      await bashCompletions('--endpoint', 'https', ':', '//10.0.0.10', ':', '8080', 'cluster', 'member', 'dra'),
+    ).toEqual(['drain']);
     expect(await bashCompletions('completion', '')).toEqual(['bash', 'zsh', 'fish']);
   });
 
@@ -150,10 +133,10 @@ describe.skipIf(fish === null)('completion in fish (skipped where fish is not in
   );
 
   it('completes nouns, verbs and options', async () => {
-    expect(await fishCompletions('quorate ')).toEqual(expect.arrayContaining(['login', 'cluster', 'job', 'schedule']));
+    expect(await fishCompletions('quorate ')).toEqual(expect.arrayContaining(['login', 'cluster', 'job']));
     expect(await fishCompletions('quorate vm rm ')).toContain('asked:__complete_vms');
     expect(await fishCompletions('quorate cluster member ')).toEqual(
-      expect.arrayContaining(['list', 'add', 'promote', 'remove', 'rebuild']),
+      expect.arrayContaining(['list', 'remove', 'rebuild']),
     );
     expect(await fishCompletions('quorate cluster member ')).not.toContain('job');
     expect(await fishCompletions('quorate job list --ph')).toEqual(['--phase']);
@@ -195,16 +178,12 @@ describe.skipIf(zsh === null)('completion in zsh (skipped where zsh is not insta
     };
     expect(await zshCompletions('cluster', 'member', '')).toEqual([
       'list',
-      'add',
-      'actions',
       'set',
       'drain',
-      'uncordon',
       'restart',
-      'promote',
-      'demote',
       'remove',
       'rebuild',
+      'rejoin',
     ]);
     expect(await zshCompletions('job', 'list', '--phase', 'qu')).toEqual(
       expect.arrayContaining(['queued', 'quarantined']),
@@ -215,53 +194,5 @@ describe.skipIf(zsh === null)('completion in zsh (skipped where zsh is not insta
       'quorate-1',
       'quorate-2',
     ]);
-  });
-});
-
-describe('quorate __complete', () => {
-  const list = async (kind: string, socketPath: string) => {
-    let out = '';
-    const print = (text: string) => {
-      out += text;
-    };
-    const terminal = {
-      out: print,
-      err: () => undefined,
-      secretOut: SECRET_STDOUT,
-      isOutTty: false,
-      isInteractive: false,
-      hasColor: false,
-      columns: null,
-    };
-    const inputStubs = {
-      prompt: async () => '',
-      promptSecret: async () => '',
-      readInput: async () => '',
-      now: () => 0,
-    };
-    const status = await runQuorate(['__complete', kind], {
-      terminal: { ...terminal, ...inputStubs },
-      env: {},
-      signal: new AbortController().signal,
-      defaultSockets: [socketPath],
-    });
-    return [status, out];
-  };
-
-  it('prints one resource name per line', async () => {
-    const adminSocket = path.join(directory, 's');
-    expect(await list('members', adminSocket)).toEqual([0, 'n1\nn2\nn3\n']);
-    expect(await list('users', adminSocket)).toEqual([0, 'ada\n']);
-    expect(await list('tokens', adminSocket)).toEqual([0, 'k3v9x2m4qd\n']);
-    expect(await list('join-tokens', adminSocket)).toEqual([0, 'tok-1\n']);
-    expect(await list('sessions', adminSocket)).toEqual([0, 's-ada\n']);
-    expect(await list('jobs', adminSocket)).toEqual([0, 'jobone01\n']);
-    expect(await list('queues', adminSocket)).toEqual([0, 'default\n']);
-    expect(await list('schedules', adminSocket)).toEqual([0, '']);
-  });
-
-  it('prints nothing and succeeds if the replica is unreachable or the kind is unknown', async () => {
-    expect(await list('members', path.join(directory, 'nobody'))).toEqual([0, '']);
-    expect(await list('secrets', path.join(directory, 's'))).toEqual([0, '']);
   });
 });

@@ -42,7 +42,7 @@ export type CommandOptions = {
   readonly execute?: typeof runQuorate;
 };
 
-/** The fixed current time in tests, shortly after the timestamps that the fake services return. */
+/** The fixed current time in tests, shortly after the timestamps in the tests' sample responses. */
 const NOW_MS = Date.parse('2026-01-02T03:04:15.000Z');
 
 /** Runs a command line and returns its exit status, output and prompts. */

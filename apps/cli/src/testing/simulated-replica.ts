@@ -11,7 +11,10 @@ type CommandLine = string | readonly string[];
 /** The test files of a worker share one simulator. */
 const getSimulator = lazy(() => startSimulator());
 
-/** Runs a real replica on the simulator's models, which the tests of a file share. An error in its log fails a test. */
+/**
+ * Runs a real replica on the simulator's models, which the tests of a file share. An error in its log fails
+ * a test. Patches end with the test.
+ */
 export const useSimulatedReplica = (options?: ServedOptions) => {
   let cluster: ServedCluster;
   beforeAll(async () => {
@@ -19,7 +22,10 @@ export const useSimulatedReplica = (options?: ServedOptions) => {
     cluster = await serveCluster(options);
     return cluster.close;
   });
-  afterEach(() => expect(cluster.faults()).toEqual([]));
+  afterEach(() => {
+    cluster.clearPatches();
+    expect(cluster.faults()).toEqual([]);
+  });
   const createRunner = (getTarget: () => readonly string[]) => (line: CommandLine, command?: CommandOptions) =>
     runCommand([...getTarget(), ...toArgs(line)], { now: Date.now, ...command });
   const run = createRunner(() => ['--socket', cluster.socketPath]);
@@ -36,6 +42,12 @@ export const useSimulatedReplica = (options?: ServedOptions) => {
     runRemote: createRunner(() => ['--endpoint', cluster.url]),
     /** Runs a command that must succeed, and returns its JSON output. */
     runForJson,
+    /** Runs a command that must succeed, and returns its standard output. */
+    outputOf: async (line: CommandLine, command?: CommandOptions): Promise<string> => {
+      const { status, out, err } = await run(line, command);
+      expect(status, err).toBe(0);
+      return out;
+    },
     /** Returns the changes that `work` requests, oldest first, as the audit log has recorded them. */
     recordChanges: async (work: () => Promise<unknown>): Promise<{ action: string; input: unknown }[]> => {
       const listEntries = async (): Promise<AuditEntry[]> => (await runForJson('cluster audit list --all')).entries;

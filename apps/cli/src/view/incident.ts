@@ -74,10 +74,14 @@ export const summarizeProblems = ({ incidents, healthChecks }: ClusterStatus, te
       .filter(({ severity }) => incidents.length === 0 && severity !== 'info')
       .map((check) => ({ ...check, effect: check.impact, response: '', step: check.remedy })),
   ].toSorted((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical'));
-  const lines = problems.slice(0, MAX_SUMMARIZED).flatMap(({ severity, title, effect, response, step }, index) => [
-    `${colorize(terminal, SEVERITY_STYLES[severity], severity)}: ${sanitizeLine(title)}`,
-    ...(index === 0 ? [`${effect} ${response}`.trim(), `Next step: ${step}`] : []).map((line) => `  ${sanitizeLine(line)}`),
-  ]);
+  const lines = problems
+    .slice(0, MAX_SUMMARIZED)
+    .flatMap(({ severity, title, effect, response, step }, index) => [
+      `${colorize(terminal, SEVERITY_STYLES[severity], severity)}: ${sanitizeLine(title)}`,
+      ...(index === 0 ? [`${effect} ${response}`.trim(), `Next step: ${step}`] : []).map(
+        (line) => `  ${sanitizeLine(line)}`,
+      ),
+    ]);
   if (problems.length > MAX_SUMMARIZED) lines.push(`and ${problems.length - MAX_SUMMARIZED} more`);
   return lines.map((line) => `${line}\n`).join('');
 };

@@ -1,6 +1,40 @@
-import { restorePlan, restoreStatus } from '@quorate/daemon/api/testing/fake-restore';
+import type { RestorePlan, RestoreStatus } from '@quorate/core/api/restore';
 import { describe, expect, it } from 'vitest';
 import { formatRestorePlan, formatRestoreStatus } from './restore';
+
+const RESTORE_ID = '00112233445566aa';
+
+const RESTORE_SNAPSHOT = 'quorate-20260606T031500Z.db';
+
+const restorePlan = (overrides: Partial<RestorePlan> = {}): RestorePlan => ({
+  ...{ name: RESTORE_SNAPSHOT, takenAt: '2026-06-06T03:15:00.000Z', sizeBytes: 20_480, revision: '7' },
+  checks: [{ id: 'replica', host: 'n2', verdict: 'pass', detail: 'reachable', fix: null }],
+  ...{ replicas: ['n1', 'n2'], changes: [], preview: null, consequences: [], isAllowed: true },
+  ...overrides,
+});
+
+/** Builds the status of a restore. By default, the restore has completed and n2 is unreachable. */
+const restoreStatus = (overrides: Partial<RestoreStatus> = {}): RestoreStatus => ({
+  id: RESTORE_ID,
+  kind: 'restore',
+  name: RESTORE_SNAPSHOT,
+  coordinator: 'n1',
+  by: 'ada',
+  startedAt: '2026-06-06T04:00:00.000Z',
+  fromGeneration: 1,
+  toGeneration: 2,
+  phase: 'done',
+  reason: null,
+  reportedBy: 'n1',
+  canUndo: true,
+  counts: null,
+  steps: [{ at: '2026-06-06T04:00:00.000Z', text: 'preparing' }],
+  replicas: [
+    { name: 'n1', isReachable: true, phase: 'done' },
+    { name: 'n2', isReachable: false, phase: null },
+  ],
+  ...overrides,
+});
 
 describe('formatRestorePlan', () => {
   it('shows the fix for a failed check', () => {

@@ -61,12 +61,26 @@ export const formatHosts = (
 export const summarizeGaps = ({ vms, hosts, backupGaps }: SafetyReport): (readonly [string, string | null])[] => {
   const summarize = (names: readonly string[], total: number): string | null => {
     const listed = [...new Set(names)].slice(0, MAX_SUMMARIZED_VMS);
-    return listed.length === 0 ? null : listed.join(', ') + (total > listed.length ? ` and ${total - listed.length} more` : '');
+    return listed.length === 0
+      ? null
+      : listed.join(', ') + (total > listed.length ? ` and ${total - listed.length} more` : '');
   };
   const stranded = hosts.flatMap(({ staysDown }) => staysDown.filter(({ reason }) => reason !== 'not-needed'));
   return [
-    ['No failover', summarize(stranded.map(({ name }) => name), vms.withoutFailover)],
-    ['No backup', summarize(backupGaps.map(({ name }) => name), vms.withoutBackup)],
+    [
+      'No failover',
+      summarize(
+        stranded.map(({ name }) => name),
+        vms.withoutFailover,
+      ),
+    ],
+    [
+      'No backup',
+      summarize(
+        backupGaps.map(({ name }) => name),
+        vms.withoutBackup,
+      ),
+    ],
   ];
 };
 

@@ -1,16 +1,16 @@
-// Tests the CLI's failover between endpoints, using the daemon's HTTP API with fake services, and stub servers that
+// Tests the CLI's failover between endpoints, using a real replica, and stub servers that
 // misbehave.
 
+import { once } from 'node:events';
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import net from 'node:net';
 import { AppError } from '@quorate/core/errors/app-error';
-import { createPublicServer, type PublicServerDeps } from '@quorate/daemon/api/http-server';
-import { ADMIN_TOKEN } from '@quorate/daemon/api/testing/fake-access';
-import { clusterStatus, fakeServices, joinToken, member } from '@quorate/daemon/api/testing/fake-services';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, describe, expect, it } from 'vitest';
+import { useRealApi } from '@quorate/daemon/main/testing/real-api';
+import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { runCommand } from '../testing/run-command';
+import { getToken } from '../testing/samples';
 
 const HOST = '127.0.23.5';
 const closers: (() => Promise<unknown>)[] = [];
@@ -18,19 +18,10 @@ afterEach(async () => {
   await Promise.all(closers.splice(0).map((close) => close()));
 });
 
-const serve = async (overrides: Partial<PublicServerDeps> = {}) => {
-  const fake = fakeServices();
-  const server = await createPublicServer({
-    services: () => fake,
-    logger: silentLogger,
-    certificate: null,
-    dashboardDir: null,
-    behindProxy: false,
-    ...overrides,
-  });
-  closers.push(() => server.close({ graceMs: 100 }));
-  return { url: (await server.listen({ host: HOST, port: 0 })).url, fake, close: () => server.close({ graceMs: 100 }) };
-};
+const api = useRealApi('127.0.61.2');
+const { serve } = api;
+const createJoinToken = async (): Promise<string> =>
+  JSON.parse((await quorate([api.url], ['host', 'add', '--json'])).out).token.id;
 /** Starts an HTTP server that records each request and passes it to `handle`. */
 const stub = async (handle: (request: http.IncomingMessage, response: http.ServerResponse) => void) => {
   const seen: string[] = [];
@@ -57,7 +48,7 @@ const deadUrl = async (): Promise<string> => {
   return `http://${HOST}:${port}`;
 };
 const quorate = (endpoints: readonly string[], args: readonly string[], options = {}) =>
-  runCommand(['--endpoint', endpoints.join(','), '--token', ADMIN_TOKEN, ...args], options);
+  runCommand(['--endpoint', endpoints.join(','), '--token', getToken(api.as.admin), ...args], options);
 
 describe('read requests', () => {
   it('fail over if an endpoint refuses the connection, hangs up, is not a replica or is starting', async () => {
@@ -69,7 +60,7 @@ describe('read requests', () => {
       [await deadUrl(), hangsUp.url, badGateway.url, starting.url, good.url],
       ['cluster', 'member', 'list'],
     );
-    expect([status, out]).toEqual([0, expect.stringContaining('quorum: 3 of 3')]);
+    expect([status, out]).toEqual([0, expect.stringContaining('quorum: 1 of 1')]);
   });
 
   it('do not fail over after an authentication error', async () => {
@@ -88,7 +79,7 @@ describe('read requests', () => {
   });
 
   it("prefer a replica's error to connection errors, and list all endpoints if none responds", async () => {
-    const fake = fakeServices();
+    const fake = api.services;
     const throwNoQuorum = () => {
       throw new AppError('NO_QUORUM', { message: '1 of 3 voters answers' });
     };
@@ -124,9 +115,9 @@ describe('write requests', () => {
     const good = await serve();
     const { status } = await quorate(
       [await deadUrl(), starting.url, good.url],
-      ['cluster', 'join-token', 'revoke', 'tok-1'],
+      ['cluster', 'join-token', 'revoke', await createJoinToken()],
     );
-    expect([status, good.fake.calls]).toMatchObject([0, [{ name: 'revoke' }]]);
+    expect(status).toBe(0);
   });
 
   it.each([
@@ -141,32 +132,31 @@ describe('write requests', () => {
       if (request.method === 'POST') keys.push(request.headers['idempotency-key']);
       handle(request, response);
     });
-    const fake = fakeServices();
-    const run: typeof fake.mutations.run = (mutation, action) => {
-      keys.push(mutation.key);
-      return fake.mutations.run(mutation, action);
-    };
-    const good = await serve({ services: () => ({ ...fake, mutations: { ...fake.mutations, run } }) });
-    const { status } = await quorate([faulty.url, good.url], ['cluster', 'join-token', 'revoke', 'tok-1']);
-    expect([status, fake.calls]).toMatchObject([0, [{ name: 'revoke' }]]);
+    const id = await createJoinToken();
+    const run = vi.spyOn(api.services.mutations, 'run');
+    expect((await quorate([faulty.url, api.url], ['cluster', 'join-token', 'revoke', id])).status).toBe(0);
+    keys.push(...run.mock.calls.map(([{ key }]) => key));
     expect(keys).toEqual([expect.stringMatching(/^auto-\w+-[0-9a-f]{32}$/), keys[0]]);
   });
 });
 
 describe('a watch', () => {
   it('fails over when its replica stops, reports that once, and repeats no output', async () => {
-    const first = await serve();
-    const second = await serve();
-    const stop = new AbortController();
-    const failOver = async () => {
-      await first.close();
-      while (second.fake.watchers() === 0) await new Promise((resolve) => setTimeout(resolve, 10));
-      second.fake.publish(clusterStatus({ members: [member('n1')] }));
+    const current = api.services.cluster.status();
+    const serveMember = (name: string) => {
+      const watch: ApiServices['cluster']['watch'] = async function* (signal) {
+        yield { ...current, members: current.members.map((member) => ({ ...member, name, publicUrl: null })) };
+        await once(signal, 'abort');
+      };
+      return serve({ services: () => ({ ...api.services, cluster: { ...api.services.cluster, watch } }) });
     };
+    const first = await serveMember('first');
+    const second = await serveMember('second');
+    const stop = new AbortController();
     let failover: Promise<void> | null = null;
     const onOut = (all: string) => {
-      const tablesPrinted = all.split('ID    NAME').length - 1;
-      if (tablesPrinted === 1) failover ??= failOver();
+      const tablesPrinted = all.split(/^ID +NAME/m).length - 1;
+      if (tablesPrinted === 1) failover ??= first.close();
       if (tablesPrinted === 2) stop.abort();
     };
     const { status, err } = await quorate([first.url, second.url], ['cluster', 'member', 'list', '--watch'], {
@@ -202,10 +192,10 @@ describe('the API token', () => {
       requests.push(request);
       response
         .writeHead(200, { 'content-type': 'application/json' })
-        .end(JSON.stringify({ result: { data: { tokens: [joinToken()] } } }));
+        .end(JSON.stringify({ result: { data: { tokens: [] } } }));
     });
     await quorate([spy.url], ['cluster', 'join-token', 'list']);
-    expect(requests[0]?.headers.authorization).toBe(`Bearer ${ADMIN_TOKEN}`);
+    expect(requests[0]?.headers.authorization).toBe(`Bearer ${getToken(api.as.admin)}`);
     expect(spy.seen).toEqual([expect.stringMatching(/^GET \/trpc\/joinTokens\.list\?input=[^q]*$/)]);
   });
 });

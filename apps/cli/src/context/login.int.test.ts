@@ -1,4 +1,4 @@
-// Tests `quorate login`, `logout` and `config` against the daemon's HTTPS API with fake services, using a temporary
+// Tests `quorate login`, `logout` and `config` against a real replica, using a temporary
 // configuration directory.
 
 import { chmod, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
@@ -8,25 +8,28 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { TcpServer } from '@quorate/daemon/api/http/tcp-server';
 import { createPublicServer } from '@quorate/daemon/api/http-server';
 import { createTestPki, type TestPki } from '@quorate/daemon/api/testing/certificates';
-import { ADMIN_TOKEN } from '@quorate/daemon/api/testing/fake-access';
-import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { useRealApi } from '@quorate/daemon/main/testing/real-api';
+import type { ApiServices } from '@quorate/daemon/platform/rpc/services';
 import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { type CommandOptions, runCommand } from '../testing/run-command';
+import { getToken } from '../testing/samples';
 import type { Contexts } from './contexts';
 
+const api = useRealApi('127.0.61.3');
 const HOST = '127.0.36.4';
 const PASSWORD = 'correct horse battery';
 let directory: string;
 let pki: TestPki;
-let fake: FakeServices;
+let services: ApiServices;
+let publicUrl: string | null;
 let servers: TcpServer[] = [];
 let url: string;
 
-const serve = async (services: () => FakeServices = () => fake): Promise<string> => {
+const serve = async (): Promise<string> => {
   const certificate = await pki.server();
   const server = await createPublicServer({
-    services,
+    services: () => services,
     logger: silentLogger,
     certificate: () => certificate,
     dashboardDir: null,
@@ -40,14 +43,19 @@ beforeAll(async () => {
 });
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
-  fake = fakeServices();
-  const { create } = fake.apiTokens;
-  const mint: typeof create = async (input, change) => {
-    fake.calls.push({ name: 'mint', args: [input] });
-    // Return a token that the fake services accept in later requests.
-    return { ...(await create(input, change)), plaintext: ADMIN_TOKEN };
+  // The replica's own listener has another CA, so clients must not learn its address.
+  const { cluster } = api.services;
+  const status = () => {
+    const real = cluster.status();
+    const members = real.members.flatMap((member) => [
+      { ...member, publicUrl: null },
+      { ...member, id: 'ff', name: 'n2', isSelf: false, publicUrl },
+    ]);
+    return { ...real, members };
   };
-  fake = { ...fake, apiTokens: { ...fake.apiTokens, create: mint } };
+  publicUrl = null;
+  services = { ...api.services, cluster: { ...cluster, status } };
+  vi.spyOn(services.apiTokens, 'create');
   url = await serve();
 });
 afterEach(async () => {
@@ -65,27 +73,31 @@ const login = (...extraArgs: readonly string[]) =>
   quorate(['login', ...endpointArgs(), '--user', 'ada', '--password-stdin', '--context', 'prod', ...extraArgs], {
     input: `${PASSWORD}\n`,
   });
-const callsTo = (name: string) => fake.calls.filter((call) => call.name === name);
+const listMinted = () => vi.mocked(services.apiTokens.create).mock.calls.map(([input]) => input);
+const readToken = async () => (await readConfig()).contexts.prod?.credential?.token ?? '';
+const isValid = async (token: string) =>
+  (await fetch(`${api.url}/v1/cluster/members`, { headers: { authorization: `Bearer ${token}` } })).ok;
 const errorCode = ({ err }: { err: string }) => (JSON.parse(err) as { code: string }).code;
 
 describe('quorate login', () => {
   it('creates no token if the configuration file cannot be written', async () => {
     const args = ['login', ...endpointArgs(), '--user', 'ada', '--password-stdin'];
     const { status, err } = await quorate(args, { input: `${PASSWORD}\n`, env: { XDG_CONFIG_HOME: undefined } });
-    expect([status, callsTo('mint')]).toEqual([64, []]);
+    expect([status, listMinted()]).toEqual([64, []]);
     expect(err).toContain('cannot determine the directory for the CLI configuration file');
   });
 
   it('creates an expiring token, saves it in a private file, and revokes the session', async () => {
+    const end = vi.spyOn(services.session, 'end');
     const { status, out, err } = await login();
     expect([status, err]).toEqual([0, '']);
-    expect(out).toMatch(/^signed in as ada \(operator\), context prod/);
-    expect(callsTo('mint')[0]?.args[0]).toMatchObject({
+    expect(out).toMatch(/^signed in as ada \(admin\), context prod/);
+    expect(listMinted()[0]).toMatchObject({
       name: `quorate login on ${hostname()}`,
       role: 'admin',
       ttl: 12 * 3_600_000,
     });
-    expect(callsTo('end')).toHaveLength(1);
+    expect(end).toHaveBeenCalledOnce();
     expect([(await stat(configPath())).mode & 0o777, (await stat(path.dirname(configPath()))).mode & 0o777]).toEqual([
       0o600, 0o700,
     ]);
@@ -96,23 +108,23 @@ describe('quorate login', () => {
           endpoints: [url],
           known: [],
           caFingerprint: pki.ca.fingerprint,
-          credential: { token: ADMIN_TOKEN, tokenId: 'k3v9x2m4qd', name: 'ada' },
+          credential: { token: expect.any(String), tokenId: expect.any(String), name: 'ada' },
         },
       },
     });
-    expect(out).not.toContain(ADMIN_TOKEN);
+    expect(out).not.toContain(await readToken());
   });
 
   it('lets later commands connect without options', async () => {
     await login();
-    expect((await quorate(['cluster', 'status'])).out).toContain('quorum: 3 of 3');
+    expect((await quorate(['cluster', 'status'])).out).toContain('quorum: 1 of 1');
     expect((await quorate(['account', 'show', '--json'])).out).toContain('"role":"admin"');
   });
 
   it('saves a supplied token only after verifying it', async () => {
-    await writeFile(path.join(directory, 'token'), `${ADMIN_TOKEN}\n`);
+    await writeFile(path.join(directory, 'token'), `${getToken(api.as.admin)}\n`);
     const withToken = await quorate(['login', ...endpointArgs(), '--token-file', path.join(directory, 'token')]);
-    expect([withToken.status, withToken.out]).toEqual([0, `signed in as ci (admin), context ${HOST}\n`]);
+    expect([withToken.status, withToken.out]).toEqual([0, `signed in as admin (admin), context ${HOST}\n`]);
     expect((await readConfig()).contexts[HOST]?.credential).toMatchObject({ tokenId: null });
     const wrong = await quorate([
       'login',
@@ -149,19 +161,18 @@ describe('quorate login', () => {
     const rejected = await quorate(foreign, { input: `${PASSWORD}\n` });
     expect([rejected.status, errorCode(rejected)]).toEqual([77, 'JOIN_FINGERPRINT_MISMATCH']);
     await expect(stat(configPath())).rejects.toThrow();
-    expect(fake.calls).toEqual([]);
+    expect(listMinted()).toEqual([]);
   });
 
   it('prompts for the username, the password and a required 2FA code', async () => {
-    const { signIn } = fake.session;
-    const withCode: typeof signIn = (input, origin, signal) => {
-      if (input.code === undefined) throw new AppError('TWO_FACTOR_REQUIRED', { message: 'a code is needed' });
-      return signIn({ ...input, password: PASSWORD }, origin, signal);
-    };
-    fake = { ...fake, session: { ...fake.session, signIn: withCode } };
+    const { signIn } = services.session;
+    const withCode = vi.spyOn(services.session, 'signIn').mockImplementation(async ({ code, ...input }, ...rest) => {
+      if (code === undefined) throw new AppError('TWO_FACTOR_REQUIRED', { message: 'a code is needed' });
+      return signIn({ ...input, userName: 'ada', password: PASSWORD }, ...rest);
+    });
     const interactive = await quorate(['login', ...endpointArgs()], { answer: '123456' });
     expect(interactive.questions).toEqual(['User: ', 'Password for 123456: ', 'Authenticator code or recovery code: ']);
-    expect([interactive.status, callsTo('signIn')[0]?.args[0]]).toMatchObject([0, { code: '123456' }]);
+    expect([interactive.status, withCode.mock.lastCall?.[0]]).toMatchObject([0, { code: '123456' }]);
     const nonInteractive = await login('--json');
     expect([nonInteractive.status, nonInteractive.err]).toEqual([77, expect.stringContaining('--code')]);
   });
@@ -178,8 +189,9 @@ describe('quorate login', () => {
 
   it('revokes the token of the previous sign-in', async () => {
     await login();
+    const previous = await readToken();
     expect((await quorate(['login', '--user', 'ada', '--password-stdin'], { input: PASSWORD })).status).toBe(0);
-    expect(callsTo('revokeApiToken').map(({ args }) => args[0])).toEqual(['k3v9x2m4qd']);
+    expect([await isValid(previous), await isValid(await readToken())]).toEqual([false, true]);
     expect(Object.keys((await readConfig()).contexts)).toEqual(['prod']);
   });
 });
@@ -187,8 +199,9 @@ describe('quorate login', () => {
 describe('quorate logout', () => {
   it('revokes and deletes the token but keeps the context', async () => {
     await login();
+    const token = await readToken();
     expect(await quorate(['logout'])).toMatchObject({ status: 0, out: 'signed out of prod and revoked the token\n' });
-    expect(callsTo('revokeApiToken')[0]?.args[0]).toBe('k3v9x2m4qd');
+    expect(await isValid(token)).toBe(false);
     expect((await readConfig()).contexts.prod).toMatchObject({ endpoints: [url], credential: null });
     const after = await quorate(['cluster', 'status', '--json']);
     expect([after.status, after.err]).toEqual([77, expect.stringContaining('quorate login')]);
@@ -208,11 +221,11 @@ describe('contexts', () => {
   it('can be listed, selected, shown without the token, and deleted after confirmation', async () => {
     await login();
     await login('--context', 'lab');
-    expect((await quorate(['config', 'list'])).out).toMatch(/lab \(current\) +ada \(operator\)[\s\S]*prod +ada/);
+    expect((await quorate(['config', 'list'])).out).toMatch(/lab \(current\) +ada \(admin\)[\s\S]*prod +ada/);
     expect((await quorate(['config', 'use', 'prod'])).out).toBe('switched to context prod\n');
-    const shown = await quorate(['config', 'list', '--json']);
+    const shown = await quorate(['config', 'list', 'prod', '--json']);
     expect(JSON.parse(shown.out)).toMatchObject({ name: 'prod', isCurrent: true, endpoints: [url] });
-    expect(shown.out).not.toContain(ADMIN_TOKEN);
+    expect(shown.out).not.toContain(await readToken());
     expect((await quorate(['config', 'delete', 'prod'])).status).toBe(64);
     expect((await quorate(['config', 'delete', 'prod'], { answer: 'prod' })).status).toBe(0);
     expect(await readConfig()).toMatchObject({ current: null, contexts: { lab: {} } });
@@ -224,7 +237,9 @@ describe('contexts', () => {
     await login();
     const token = (value: string) => ({ env: { QUORATE_TOKEN: value } });
     expect((await quorate(['cluster', 'status'], token('qrt_api_wrong'))).status).toBe(77);
-    expect((await quorate(['--token', ADMIN_TOKEN, 'cluster', 'status'], token('qrt_api_wrong'))).status).toBe(0);
+    expect(
+      (await quorate(['--token', getToken(api.as.admin), 'cluster', 'status'], token('qrt_api_wrong'))).status,
+    ).toBe(0);
     const elsewhere = { QUORATE_ENDPOINTS: 'https://127.0.36.4:1' };
     expect(
       (
@@ -263,9 +278,7 @@ describe('contexts', () => {
   it('save discovered replicas and fail over to them if the configured endpoints are down', async () => {
     await login();
     const second = await serve();
-    const status = fake.cluster.status();
-    const members = status.members.map((member) => ({ ...member, publicUrl: member.name === 'n2' ? second : null }));
-    fake = { ...fake, cluster: { ...fake.cluster, status: () => ({ ...status, members }) } };
+    publicUrl = second;
     expect((await quorate(['cluster', 'status'])).status).toBe(0);
     expect((await readConfig()).contexts.prod?.known).toEqual([second]);
     await servers[0]?.close({ graceMs: 0 });

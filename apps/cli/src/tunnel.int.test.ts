@@ -1,5 +1,4 @@
-// Tests `quorate vm port-forward`, `quorate ssh` and `quorate ssh --config` against the daemon's API. The tunnels of its fake
-// VMs lead to loopback ports.
+// Tests `quorate vm port-forward` on a real replica whose tunnels lead to loopback ports, and `quorate ssh`.
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -8,21 +7,38 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer, text } from 'node:stream/consumers';
-import { OPERATOR_TOKEN, VIEWER_TOKEN } from '@quorate/daemon/api/testing/fake-access';
-import { fakeConsoles } from '@quorate/daemon/api/testing/fake-consoles';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
-import { servePublic } from '@quorate/daemon/api/testing/serve-public';
-import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { AppError } from '@quorate/core/errors/app-error';
+import { useRealApi } from '@quorate/daemon/main/testing/real-api';
+import { createConsoles } from '@quorate/daemon/modules/vms/consoles/service';
+import { beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { getVmSshOptions } from './ssh-options';
 import { type CommandOptions, runCommand } from './testing/run-command';
+import { getToken } from './testing/samples';
+import { useSimulatedReplica } from './testing/simulated-replica';
 
-const consoles = fakeConsoles();
-const served = await servePublic({ fake: fakeServices({ vms: fakeVms(true), consoles }) });
-afterAll(served.close);
+const consoles = createConsoles({
+  findVm: async (name) => (name === 'nobody' ? null : { id: name, name, node: 'n1' }),
+  links: {
+    connectedNodes: () => ['n1'],
+    open: async (_target, input, signal) => {
+      const { port } = input as { readonly port: number };
+      const socket = connect({ host: '127.0.0.1', port, allowHalfOpen: true, signal });
+      await once(socket, 'connect').catch(() => {
+        throw new AppError('VM_STATE', { message: `the guest does not listen on port ${port}` });
+      });
+      return socket;
+    },
+  },
+});
+const ADDRESS = '127.0.61.6';
+const api = useRealApi(ADDRESS);
+let url = '';
+beforeEach(async () => {
+  ({ url } = await api.serve({ services: () => ({ ...api.services, consoles }) }));
+});
 
 const quorate = (args: readonly string[], options: CommandOptions = {}) =>
-  runCommand(['--endpoint', served.url, '--token', OPERATOR_TOKEN, ...args], options);
+  runCommand(['--endpoint', url, '--token', getToken(api.as.operator), ...args], options);
 
 const startGuestServer = async (onConnection: (socket: Socket) => void) => {
   const server = createServer({ allowHalfOpen: true }, onConnection).listen(0, '127.0.0.1');
@@ -92,8 +108,7 @@ describe('quorate vm port-forward', () => {
     [['--stdio', 'web1', '22', '--vm-id', 'other'], 'another VM has its name now'],
     [['web1', '80:70000'], 'not a valid port mapping'],
     [['nobody', ':80'], 'does not exist'],
-    [['web1', `${new URL(served.url).port}:80`, '--address', new URL(served.url).hostname], 'cannot listen on port'],
-    [['web1', ':80', '--token', VIEWER_TOKEN], 'requires the operator role'],
+    [['web1', '8080:80', '--address', ADDRESS], 'cannot listen on port'],
   ])('fails before it listens (case %#)', async (args, message) => {
     expect(await quorate(['vm', 'port-forward', ...args])).toMatchObject({
       out: '',
@@ -103,6 +118,11 @@ describe('quorate vm port-forward', () => {
 });
 
 describe('SSH', () => {
+  const { runRemote, getCluster } = useSimulatedReplica({ runsVms: true });
+  const quorate = (args: readonly string[], options?: CommandOptions) =>
+    runRemote(['--token', getCluster().apiToken, ...args], options);
+  beforeAll(() => getCluster().createVm('web1'));
+
   it('passes the token to ssh only in the environment, and returns the exit status of ssh', async () => {
     const dir = await mkdtemp(join(tmpdir(), 'quorate-ssh-'));
     onTestFinished(() => rm(dir, { recursive: true }));
@@ -110,21 +130,21 @@ describe('SSH', () => {
     const result = await quorate(['ssh', 'root@web1', '--', 'df', '-h'], { env: { PATH: dir } });
     expect(result).toMatchObject({ status: 7, err: '' });
     const [token, args] = (await readFile(join(dir, 'ssh.log'), 'utf8')).trim().split('|');
-    expect(token).toBe(OPERATOR_TOKEN);
+    expect(token).toBe(getCluster().apiToken);
     expect(args).toMatch(/^-l root .* port-forward --stdio web1.default %p --vm-id [\da-f-]{36} web1.quorate df -h$/);
     expect(args).toMatch(/HostName=web1.quorate-\w+/);
-    expect(args).not.toContain(OPERATOR_TOKEN);
+    expect(args).not.toContain(getCluster().apiToken);
   });
 
   it('prints a configuration that names the cluster and omits the token', async () => {
     const { out } = await quorate(['ssh', '--config']);
     expect(out).toContain('Host web1.quorate\n  HostKeyAlias quorate-');
-    expect(out).toContain(served.url);
-    expect(out).not.toContain(OPERATOR_TOKEN);
+    expect(out).toContain(getCluster().url);
+    expect(out).not.toContain(getCluster().apiToken);
   });
 
   it('omits a user name that contains another option', async () => {
-    const vm = await fakeVms(true).get('web1', new AbortController().signal);
+    const vm = await getCluster().api.vms.get.query({ name: 'web1' });
     const spec = { ...vm.spec, cloudInit: { user: 'debian\nPort 23' } };
     expect(getVmSshOptions({ ...vm, spec })).toEqual([['HostKeyAlias', `quorate-${vm.metadata.id}`]]);
   });

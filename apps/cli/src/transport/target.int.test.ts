@@ -1,4 +1,4 @@
-// Tests endpoint selection and TLS verification against the daemon's HTTPS API with a test CA and fake services.
+// Tests endpoint selection and TLS verification against the daemon's HTTPS API with a test CA.
 
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,13 +6,15 @@ import path from 'node:path';
 import type { TcpServer } from '@quorate/daemon/api/http/tcp-server';
 import { createPublicServer } from '@quorate/daemon/api/http-server';
 import { createTestPki, type TestPki } from '@quorate/daemon/api/testing/certificates';
-import { ADMIN_TOKEN } from '@quorate/daemon/api/testing/fake-access';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
+import { useRealApi } from '@quorate/daemon/main/testing/real-api';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runCommand } from '../testing/run-command';
+import { getToken } from '../testing/samples';
 import { chooseTargets } from './target';
 
+const api = useRealApi('127.0.61.1');
+let adminToken: string;
 let directory: string;
 let pki: TestPki;
 let server: TcpServer;
@@ -21,9 +23,9 @@ beforeAll(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   pki = await createTestPki();
   const certificate = await pki.server();
-  const fake = fakeServices();
+  adminToken = getToken(api.as.admin);
   server = await createPublicServer({
-    services: () => fake,
+    services: () => api.services,
     logger: silentLogger,
     certificate: () => certificate,
     dashboardDir: null,
@@ -31,7 +33,7 @@ beforeAll(async () => {
   });
   url = (await server.listen({ host: '127.0.23.6', port: 0 })).url;
   await writeFile(path.join(directory, 'ca.crt'), pki.ca.certPem);
-  await writeFile(path.join(directory, 'token'), `${ADMIN_TOKEN}\n`);
+  await writeFile(path.join(directory, 'token'), `${adminToken}\n`);
 });
 afterAll(async () => {
   await server.close();
@@ -39,7 +41,7 @@ afterAll(async () => {
 });
 
 const runStatus = (args: readonly string[], env: Record<string, string> = {}) =>
-  runCommand([...args, 'cluster', 'status', '--json'], { env: { QUORATE_TOKEN: ADMIN_TOKEN, ...env } });
+  runCommand([...args, 'cluster', 'status', '--json'], { env: { QUORATE_TOKEN: adminToken, ...env } });
 const errorCode = (result: { err: string }) => (JSON.parse(result.err) as { code: string }).code;
 
 describe('an https endpoint', () => {
@@ -97,7 +99,7 @@ describe('an https endpoint', () => {
     expect(
       (await runStatus([...pin, '--token-file', path.join(directory, 'token')], { QUORATE_TOKEN: '' })).status,
     ).toBe(0);
-    expect((await runStatus([...pin, '--token', ADMIN_TOKEN], { QUORATE_TOKEN: 'wrong' })).status).toBe(0);
+    expect((await runStatus([...pin, '--token', adminToken], { QUORATE_TOKEN: 'wrong' })).status).toBe(0);
     const none = await runStatus(pin, { QUORATE_TOKEN: '' });
     expect([none.status, errorCode(none)]).toEqual([77, 'UNAUTHENTICATED']);
   });

@@ -1,29 +1,29 @@
-// Tests `quorate vm console` and `quorate vm logs` against the daemon's API with fake VM consoles.
+// Tests `quorate vm console` and `quorate vm logs` against a real replica, whose guests only echo their input.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { ACCESS_TOKEN, OPERATOR_TOKEN } from '@quorate/daemon/api/testing/fake-access';
-import { fakeConsoles } from '@quorate/daemon/api/testing/fake-consoles';
-import { fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { fakeVms } from '@quorate/daemon/api/testing/fake-vms';
-import { servePublic } from '@quorate/daemon/api/testing/serve-public';
+import { createEchoConsoles } from '@quorate/daemon/api/testing/echo-consoles';
+import { useRealApi } from '@quorate/daemon/main/testing/real-api';
 import { silentLogger } from '@quorate/kit/logger';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { runCommand } from './testing/run-command';
+import { getToken } from './testing/samples';
 
 const ESCAPE = '\u001d';
 
+const api = useRealApi('127.0.61.4');
+
 const serve = async () => {
-  const consoles = fakeConsoles();
-  const served = await servePublic({ fake: fakeServices({ consoles, vms: fakeVms(true) }) });
-  onTestFinished(served.close);
-  return { ...served, consoles, guests: consoles.opened };
+  const consoles = createEchoConsoles();
+  const vms = { ...api.services.vms, consoleLog: async () => ({ text: 'web1 login: ' }) };
+  const services = { ...api.services, consoles, vms };
+  return { ...(await api.serve({ services: () => services })), services, consoles, guests: consoles.opened };
 };
 
 /** Starts `quorate vm console` in a fake raw terminal, which the test can type into and read from. */
-const startConsole = (args: readonly string[], token = OPERATOR_TOKEN) => {
+const startConsole = (args: readonly string[], token = getToken(api.as.operator)) => {
   const terminal = { shown: '', isRaw: false, type: (_keys: string): void => undefined };
   const raw = (onKeys: (bytes: Buffer) => void) => {
     Object.assign(terminal, { isRaw: true, type: (keys: string) => onKeys(Buffer.from(keys)) });
@@ -70,17 +70,18 @@ describe('quorate vm console', () => {
   });
 
   it('exits and restores the terminal when the session is revoked', async () => {
-    const { url, services } = await serve();
-    const { terminal, waitForOutput, result } = startConsole(['web1', '--endpoint', url], ACCESS_TOKEN);
+    const { url } = await serve();
+    const session = await api.signIn();
+    const { terminal, waitForOutput, result } = startConsole(['web1', '--endpoint', url], getToken(session.headers));
     await waitForOutput(/login: $/);
-    services.endSession();
+    await session.end();
     expect(await result).toMatchObject({ status: 77, err: expect.stringContaining('has expired or was revoked') });
     expect(terminal.isRaw).toBe(false);
   });
 
   it('works over the admin socket', async () => {
     const dir = await mkdtemp(path.join(tmpdir(), 'console-'));
-    const services = fakeServices();
+    const { services } = await serve();
     const local = {
       restart: () => undefined,
       state: () => ({ pid: 1, stage: 'serving' as const, memberName: 'n1', dataDir: dir, log: [], error: null }),
@@ -101,7 +102,9 @@ describe('quorate vm console', () => {
       err: expect.stringContaining('host n9, which runs VM far, is not responding'),
     });
     expect(
-      await runCommand(['vm', 'logs', 'web1', '--endpoint', url], { env: { QUORATE_TOKEN: OPERATOR_TOKEN } }),
+      await runCommand(['vm', 'logs', 'web1', '--endpoint', url], {
+        env: { QUORATE_TOKEN: getToken(api.as.operator) },
+      }),
     ).toMatchObject({
       status: 0,
       out: 'web1 login: ',
@@ -117,7 +120,7 @@ describe('quorate vm logs -f', () => {
     const output = { text: '' };
     const onOut = (text: string) => void Object.assign(output, { text });
     const result = runCommand(['vm', 'logs', 'web1', '-f', '--endpoint', url], {
-      env: { QUORATE_TOKEN: OPERATOR_TOKEN },
+      env: { QUORATE_TOKEN: getToken(api.as.operator) },
       signal: interrupt.signal,
       onOut,
     });

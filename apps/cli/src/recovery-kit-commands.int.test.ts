@@ -1,40 +1,40 @@
-// Tests `quorate cluster recovery-kit` against the daemon's API with fake services.
+// Tests `quorate cluster recovery-kit` against a real replica.
 
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { RecoveryKitState } from '@quorate/core/api/recovery-kit';
-import { type AdminSocket, createAdminSocket } from '@quorate/daemon/api/admin-socket';
-import { recoveryKit } from '@quorate/daemon/api/testing/fake-recovery-kit';
-import { type FakeServices, fakeServices } from '@quorate/daemon/api/testing/fake-services';
-import { servePublic } from '@quorate/daemon/api/testing/serve-public';
-import { silentLogger } from '@quorate/kit/logger';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { useRealApi } from '@quorate/daemon/main/testing/real-api';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 const PASSPHRASE = 'five grey herons and a cat';
+const KIT = {
+  clusterId: 'c0ffee00c0ffee00',
+  caFingerprint: `sha256:${'ab'.repeat(32)}`,
+  generation: 1,
+  createdAt: '2026-01-02T03:04:05.000Z',
+  createdBy: 'ada',
+  text: '-----BEGIN AGE ENCRYPTED FILE-----\nZW5jcnlwdGVk\n-----END AGE ENCRYPTED FILE-----\n',
+};
 let directory: string;
 let file: string;
+const api = useRealApi('127.0.61.5');
 let state: RecoveryKitState;
-let fake: FakeServices;
-let socket: AdminSocket;
+
 beforeEach(async () => {
   directory = await mkdtemp(path.join(tmpdir(), 'quorate-'));
   file = path.join(directory, 'kit.age');
   state = { last: null, problem: 'never' };
-  const services = fakeServices();
-  fake = { ...services, recoveryKit: { ...services.recoveryKit, state: async () => state } };
-  const local = { restart: () => undefined, state: () => ({}) as never };
-  socket = await createAdminSocket({ services: () => fake, local, logger: silentLogger });
-  await socket.listen(path.join(directory, 's'));
+  vi.spyOn(api.services.recoveryKit, 'state').mockImplementation(async () => state);
+  // Encrypting a real kit takes seconds.
+  vi.spyOn(api.services.recoveryKit, 'create').mockResolvedValue(KIT);
+  return () => rm(directory, { recursive: true, force: true });
 });
-afterEach(async () => {
-  await socket.close({ graceMs: 100 });
-  await rm(directory, { recursive: true, force: true });
-});
+
 const quorate = (args: readonly string[], options?: CommandOptions) =>
-  runCommand(['--socket', path.join(directory, 's'), 'recovery-kit', ...args], options);
-const kitRequests = () => fake.calls.filter(({ name }) => name === 'recoveryKit').map(({ args }) => args[0]);
+  runCommand(['--socket', path.join(api.replica.dataDir, 's'), 'cluster', 'recovery-kit', ...args], options);
+const kitRequests = () => vi.mocked(api.services.recoveryKit.create).mock.calls.map(([input]) => input);
 const listFiles = async () => (await readdir(directory)).filter((name) => name !== 's').sort();
 
 describe('quorate cluster recovery-kit create', () => {
@@ -42,7 +42,7 @@ describe('quorate cluster recovery-kit create', () => {
     const { status, out, questions } = await quorate(['create', '--to', file], { answer: PASSPHRASE });
     expect([status, questions]).toEqual([0, ['Passphrase for the new recovery kit: ', 'Retype passphrase: ']]);
     expect(out).toContain(`quorated recovery-kit open ${file}`);
-    expect(await readFile(file, 'utf8')).toBe(recoveryKit().text);
+    expect(await readFile(file, 'utf8')).toBe(KIT.text);
     expect((await stat(file)).mode & 0o777).toBe(0o600);
     expect([kitRequests(), await listFiles()]).toEqual([[{ passphrase: PASSPHRASE }], ['kit.age']]);
   });
@@ -81,12 +81,12 @@ describe('quorate cluster recovery-kit create', () => {
   });
 
   it('signs in temporarily over the network, and creates nothing for a wrong password', async () => {
-    const served = await servePublic({ fake });
     const createOverNetwork = (password: string) =>
       runCommand(
         [
           '--endpoint',
-          served.url,
+          api.url,
+          'cluster',
           'recovery-kit',
           'create',
           '--to',
@@ -100,13 +100,9 @@ describe('quorate cluster recovery-kit create', () => {
           input: `${password}\n${PASSPHRASE}\n`,
         },
       );
-    try {
-      expect((await createOverNetwork('a wrong password')).err).toContain('SIGN_IN_REFUSED');
-      expect(await createOverNetwork('correct horse battery')).toMatchObject({ status: 0, err: '' });
-    } finally {
-      await served.close();
-    }
-    expect(fake.calls.map(({ name }) => name)).toEqual(['signIn', 'recoveryKit', 'end']);
+    expect((await createOverNetwork('a wrong password')).err).toContain('SIGN_IN_REFUSED');
+    expect(await createOverNetwork('correct horse battery')).toMatchObject({ status: 0, err: '' });
+    expect(kitRequests()).toHaveLength(1);
   });
 });
 
