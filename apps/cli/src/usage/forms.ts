@@ -65,6 +65,8 @@ export const selectForm = (
   const flags = unknown.includes('--') ? unknown.slice(0, unknown.indexOf('--')) : unknown;
   const form = listForms(command).find((candidate) => flags.some((word) => findForm(command, word) === candidate));
   if (form === undefined) return { parser: program, args };
+  // Commander would also require the mandatory options of the form's parent.
+  for (const option of command.options) option.makeOptionMandatory(false);
   // A flag that the form declares as an option is left for the form to parse.
   const isDeclared = form.options.some(({ long }) => long === form.name());
   const others = unknown.flatMap((word) =>

@@ -86,6 +86,15 @@ describe('conventions', () => {
   });
 });
 
+describe('a form', () => {
+  it.each(['storage create nas --nfs=nas:/vms', 'host network apply n1 --revert'])(
+    'does not require the options of its command: "%s"',
+    async (line) => {
+      expect(await errorOutput(line)).toContain('DAEMON_UNREACHABLE');
+    },
+  );
+});
+
 describe('suggestions', () => {
   it.each([
     ['vm rebot web', '"quorate vm reboot web"'],
