@@ -223,7 +223,10 @@ describe('operations', () => {
   it('removes a dead control plane host, but not one that the quorum requires', async () => {
     expect((await quorate('host remove host-2 --yes')).err).toMatch(/NOT_SAFE.*add --force/s);
     await getCluster().hosts.cutPower('host-2');
-    await getCluster().hosts.skip(15);
+    await expect
+      .poll(() => outputOf('cluster status'), { timeout: 20_000, interval: 500 })
+      .toContain('2 of 3 voters reachable');
+    await expect.poll(async () => (await quorate('kv put a 4')).status, { timeout: 20_000 }).toBe(0);
     expect((await quorate('host remove host-1 --force --yes')).err).toContain('cannot be removed');
     expect(await outputOf('host remove host-2 --force', { answer: 'host-2' })).toContain('Removed host host-2.');
     await expect.poll(async () => (await jsonOf('cluster member list')).members.length, { timeout: 30_000 }).toBe(2);

@@ -115,9 +115,10 @@ describe('quorate status', () => {
   it('fits on one screen with a dead host', async () => {
     await getCluster().hosts.cutPower('host-1');
     await getCluster().hosts.skip(60);
-    await expect.poll(() => outputOf('status'), POLL).toMatch(/critical: host-1 .*Next step: .*host replace host-1/s);
+    await expect
+      .poll(() => outputOf('status'), POLL)
+      .toMatch(/critical: Host host-1 is down.*Next step: .*host replace host-1/s);
     const out = await outputOf('status');
-    console.log(out);
     expect(countLines(out), out).toBeLessThanOrEqual(24);
     expect(await outputOf('vm list -o wide')).toMatch(/db1 +running \(last known, .+\)/);
   });

@@ -86,7 +86,7 @@ describe('waiting for a change', () => {
   it('stops waiting for a node that does not respond, and says that the change stays requested', async () => {
     const quorate = await connect({ onWait: () => PENDING, status: { isStale: true } });
     expect((await quorate('vm stop web1')).err).toMatch(
-      /^Node host-0 is not responding\. [^\n]*\nerror NODE_UNREACHABLE.*The change stays requested/s,
+      /^Host host-0 is not responding\. [^\n]*\nerror NODE_UNREACHABLE.*The change stays requested/s,
     );
   });
 

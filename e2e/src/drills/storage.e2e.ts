@@ -152,7 +152,7 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
       .poll(async () => (await replicaAt(2).quorate(['node', 'list'])).stdout, POLL)
       .toMatch(/quorate-0 +not.ready/);
     expect(await runCli(2, `restore ${id} --name web2 --node quorate-2 --start`)).toContain(
-      'as VM web2 on node quorate-2. The VM is running.',
+      'as VM web2 on host quorate-2. The VM is running.',
     );
     expect(await typeOnConsole('web2', 'D')).toBe('disk 3');
     expect(await runCli(1, `backup show ${id}`)).toContain('| Hello from the tiny guest');

@@ -101,7 +101,7 @@ describe.skipIf(!hasQemu())('VM migration', () => {
     watched = watchForOverlaps();
     await expectVmIntact('quorate-1');
     expect(await runCli('vm migrate web --node quorate-0')).toMatch(
-      /^Migrated VM web to node quorate-0\. The guest was paused for [\d.]+ m?s\.\n$/,
+      /^Migrated VM web to host quorate-0\. The guest was paused for [\d.]+ m?s\.\n$/,
     );
     expect(await runCli('vm show web')).toMatch(/Last migration:? +quorate-1 to quorate-0 in .*, guest paused for/);
     expect((await getVmStatus()).lastMigration?.relayReason).toBeNull();

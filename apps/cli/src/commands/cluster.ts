@@ -80,7 +80,7 @@ const activeCommand: CommandFactory = (run) =>
 const simulateCommand: CommandFactory = (run) =>
   defineCommand(
     'simulate',
-    'Simulate failures of replicas, nodes and network links, and show their effect on quorum and VMs. Makes no changes.',
+    'Simulate failures of hosts and network links, and show their effect on quorum and VMs. Makes no changes.',
     [
       'quorate cluster simulate --down quorate-1',
       'quorate cluster simulate --nodes n1,n2',
@@ -89,7 +89,7 @@ const simulateCommand: CommandFactory = (run) =>
     ],
   )
     .option('--down <members>', 'comma-separated IDs or names of the members to simulate as down')
-    .option('--nodes <nodes>', 'comma-separated names of the nodes to simulate as down')
+    .option('--nodes <nodes>', 'comma-separated names of the hosts to simulate as down')
     .option(
       '--links <pairs>',
       'comma-separated network links to simulate as down, each written as two member IDs or names joined by a dash',

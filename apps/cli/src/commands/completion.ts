@@ -12,7 +12,7 @@ type Shell = keyof typeof SCRIPTS;
 export const completionCommand: CommandFactory = (run) => {
   const command: Command = defineCommand(
     'completion',
-    'Print a shell completion script. The script completes commands, options and the names of resources such as VMs and nodes.',
+    'Print a shell completion script. The script completes commands, options and the names of resources such as VMs and hosts.',
     [
       'quorate completion bash > /etc/bash_completion.d/quorate',
       `quorate completion zsh > "\${fpath[1]}/_quorate"`,

@@ -102,7 +102,7 @@ export const hostLogsCommand: CommandFactory = (run) =>
     'quorate host logs quorate-1 --level warn',
     'quorate host logs quorate-1 --etcd --text election --follow',
   ])
-    .argument('[host]', 'name of a replica or node (default: the connected replica)')
+    .argument('[host]', 'name of the host (default: the connected replica)')
     .option('--etcd', "show the replica's etcd log instead of the quorated log")
     .addOption(new Option('--agent', "show the log of the host's node agent, which requires quorum").conflicts('etcd'))
     .addOption(new Option('--level <level>', 'minimum log level to show').choices(VISIBLE_LOG_LEVELS).default('debug'))

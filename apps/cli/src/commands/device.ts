@@ -30,7 +30,7 @@ const formatDevices = (devices: readonly Device[], { terminal }: Session): strin
     [
       { title: 'NAME', cell: ({ metadata }) => metadata.name },
       { title: 'TYPE', cell: ({ spec }) => spec.type },
-      { title: 'NODES', cell: ({ spec }) => [...new Set(spec.mappings.map(({ node }) => node))].join(',') || '-' },
+      { title: 'HOSTS', cell: ({ spec }) => [...new Set(spec.mappings.map(({ node }) => node))].join(',') || '-' },
       { title: 'AVAILABLE', cell: ({ spec, status }) => `${status.available}/${spec.mappings.length}` },
       { title: 'PROJECTS', cell: ({ spec }) => spec.projects.join(',') || '-' },
       { title: 'VMS', cell: ({ status }) => status.vms.map(({ name }) => name).join(',') || '-' },

@@ -23,8 +23,8 @@ import { type CommandFactory, confirm, defineCommand, parseWholeNumber, printRes
 type WaitOptions = { readonly wait: boolean; readonly waitSeconds: string };
 
 const POLL_MS = 500;
-const NO_WAIT_OPTION = ['--no-wait', 'return before the nodes have confirmed'] as const;
-const WAIT_SECONDS_OPTION = ['--wait-seconds <seconds>', 'how long to wait for the nodes', '60'] as const;
+const NO_WAIT_OPTION = ['--no-wait', 'return before the hosts have confirmed'] as const;
+const WAIT_SECONDS_OPTION = ['--wait-seconds <seconds>', 'how long to wait for the hosts', '60'] as const;
 
 const readStatus = async (session: Session): Promise<HaStatus> =>
   (await session.connect()).request(HaStatusSchema, (api, callOptions) => api.ha.status.query(undefined, callOptions));
@@ -42,7 +42,7 @@ const formatStatus = ({ state, holds, nodes }: HaStatus, { terminal }: Session):
   );
   const nodesTable = formatTable<HaNode>(
     [
-      { title: 'NODE', cell: ({ name }) => name },
+      { title: 'HOST', cell: ({ name }) => name },
       { title: 'REACHABLE', cell: describeHaReachability },
       { title: 'FENCING', cell: (node) => HA_NODE_STATE_TEXTS[node.state] },
     ],
@@ -67,8 +67,8 @@ const waitForNodes = async (
       .join(', ');
     if (performance.now() >= untilMs)
       throw new AppError('TIMEOUT', {
-        message: `HA is still ${waitsIn}, because these nodes have not confirmed: ${names}`,
-        hint: `${HA_STATE_TEXTS[waitsIn]} Reconnect each node, or power it off and run "quorate host confirm-off NODE".`,
+        message: `HA is still ${waitsIn}, because these hosts have not confirmed: ${names}`,
+        hint: `${HA_STATE_TEXTS[waitsIn]} Reconnect each host, or power it off and run "quorate host confirm-off NODE".`,
       });
     if (names !== reported && !session.isJson) session.terminal.err(`Waiting for ${names}\n`);
     reported = names;
@@ -78,7 +78,7 @@ const waitForNodes = async (
 };
 
 const statusCommand: CommandFactory = (run) =>
-  defineCommand('ha', 'Show whether HA is suspended, who holds the suspension, and which nodes are armed.', [
+  defineCommand('ha', 'Show whether HA is suspended, who holds the suspension, and which hosts are armed.', [
     'quorate cluster ha',
   ]).action(
     run(async (session) => {
@@ -90,7 +90,7 @@ const statusCommand: CommandFactory = (run) =>
 const suspendCommand: CommandFactory = (run) =>
   defineCommand(
     '--suspend',
-    'Stop failover and disarm the self-fencing of all nodes, so that losing quorum stops no VM. Waits until every node has confirmed. Requires the admin role.',
+    'Stop failover and disarm the self-fencing of all hosts, so that losing quorum stops no VM. Waits until every host has confirmed. Requires the admin role.',
     ['quorate cluster ha --suspend --reason "replacing the core switch"'],
   )
     .option('--reason <text>', 'the reason that the health check shows')
@@ -113,7 +113,7 @@ const suspendCommand: CommandFactory = (run) =>
 const resumeCommand: CommandFactory = (run) =>
   defineCommand(
     '--resume',
-    'Release a hold on the suspension of HA. After the last hold, waits until every node has re-armed. Requires the admin role.',
+    'Release a hold on the suspension of HA. After the last hold, waits until every host has re-armed. Requires the admin role.',
     ['quorate cluster ha --resume'],
   )
     .option('--holder <name>', 'the hold to release, as listed by "quorate cluster ha"', ADMINISTRATOR_HOLDER)
@@ -145,10 +145,10 @@ const resumeCommand: CommandFactory = (run) =>
 export const confirmOffCommand: CommandFactory = (run) =>
   defineCommand(
     'confirm-off',
-    'Confirm that an unreachable node is powered off, so that its HA VMs can fail over. If the host is still running, those VMs run twice and corrupt their disks. Requires the admin role.',
+    'Confirm that an unreachable host is powered off, so that its HA VMs can fail over. If the host is still running, those VMs run twice and corrupt their disks. Requires the admin role.',
     ['quorate host confirm-off rack-4'],
   )
-    .argument('<node>', 'name of the node')
+    .argument('<node>', 'name of the host')
     .option('--yes', 'skip the confirmation prompt')
     .action(
       run(async (session, { yes }: { readonly yes?: boolean }, [name = '']) => {
@@ -156,8 +156,8 @@ export const confirmOffCommand: CommandFactory = (run) =>
         if (yes !== true)
           await confirm(session, {
             expected: name,
-            operation: `declaring node ${name} powered off`,
-            action: 'confirm that the host is powered off and let its HA VMs start on other nodes',
+            operation: `declaring host ${name} powered off`,
+            action: 'confirm that the host is powered off and let its HA VMs start on other hosts',
             pastParticiple: 'changed',
           });
         const status = await (await session.connect()).request(HaStatusSchema, (api, callOptions) =>

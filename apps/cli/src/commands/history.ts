@@ -87,7 +87,7 @@ const formatHistory = (history: HistoryOutput, metrics: readonly HistoryMetric[]
 const formatBusiestVms = ({ offReason, from, until, vms }: BusiestVmsOutput, by: string): string => {
   if (offReason !== null) return `${sanitizeLine(offReason)}\n`;
   const period = `from ${formatTime(from)} to ${formatTime(until)}`;
-  if (vms.length === 0) return `No VMs ran on this node ${period}.\n`;
+  if (vms.length === 0) return `No VMs ran on this host ${period}.\n`;
   const { title, unit } = VM_METRICS.find(({ id }) => id === by) ?? VM_METRICS[0];
   const table = formatTable<BusiestVmsOutput['vms'][number]>(
     [
@@ -95,7 +95,7 @@ const formatBusiestVms = ({ offReason, from, until, vms }: BusiestVmsOutput, by:
       { title: 'AVERAGE', cell: ({ metrics }) => formatValue(metrics[by]?.average, unit), align: 'right' },
       { title: 'MAX', cell: ({ metrics }) => formatValue(metrics[by]?.maximum, unit), align: 'right' },
       {
-        title: 'TIME ON NODE',
+        title: 'TIME ON HOST',
         cell: ({ seconds }) => formatDuration(Math.ceil(seconds / 60) * 60_000),
         align: 'right',
       },
@@ -124,11 +124,11 @@ export const vmHistoryCommand: CommandFactory = (run) =>
 
 export const nodeHistoryCommand: CommandFactory = (run) =>
   withRange(
-    defineCommand('history', 'Show the history of the load of a whole host, which can be a node or a replica.', [
+    defineCommand('history', 'Show the history of the load of a whole host.', [
       'quorate host history rack-4 --span 7d',
     ]),
   )
-    .argument('<node>', 'name of the node or replica')
+    .argument('<node>', 'name of the host')
     .action(
       run(async (session, options: RangeOptions, [name = '']) => {
         const input = validateInput(HistoryInputSchema, toRange(options, name));
@@ -145,7 +145,7 @@ export const poolHistoryCommand: CommandFactory = (run) =>
     ]),
   )
     .argument('<name>', 'name of the storage pool')
-    .option('--node <node>', 'show only the storage of this node (default: the whole pool)')
+    .option('--node <node>', 'show only the storage of this host (default: the whole pool)')
     .action(
       run(async (session, options: RangeOptions, [name = '']) => {
         const input = validateInput(PoolHistoryInputSchema, { ...toRange(options, name), node: options.node });
@@ -159,14 +159,14 @@ export const nodeTopCommand: CommandFactory = (run) =>
   withPeriod(
     defineCommand(
       '--by-vm',
-      'List the busiest VMs of a node in a period, including VMs that have since left the node.',
+      'List the busiest VMs of a host in a period, including VMs that have since left the host.',
       [
         'quorate host history --by-vm rack-4 --span 1h',
         'quorate host history --by-vm rack-4 --by diskWriteBytesPerSecond --span 2h --until 2026-11-21T04:00Z',
       ],
     ),
   )
-    .argument('<node>', 'name of the node')
+    .argument('<node>', 'name of the host')
     .option('--by <metric>', `metric to rank by: ${VM_METRICS.map(({ id }) => id).join(', ')}`, 'cpuCores')
     .option('--limit <n>', 'maximum number of VMs, from 1 to 100', '10')
     .action(

@@ -306,7 +306,7 @@ const formatNfsResult = (summary: string, { skipped }: NfsOutput): string =>
   toLines([summary, ...skipped.map(({ node, reason }) => `Skipped ${node}: ${reason}`)]);
 
 export const mountNfsCommand: CommandFactory = (run) =>
-  defineCommand('--nfs', 'Mount an NFS export on all current and future nodes, as a shared storage pool.', [
+  defineCommand('--nfs', 'Mount an NFS export on all current and future hosts, as a shared storage pool.', [
     'quorate storage create nas --nfs 192.0.2.5:/srv/vms',
   ])
     .argument(...POOL_ARGUMENT)
@@ -340,7 +340,7 @@ export const unmountNfsCommand: CommandFactory = (run) =>
         const result = await client.request(NfsOutputSchema, (api, call) =>
           api.hostDisks.unmountNfs.mutate(input, call),
         );
-        const advice = result.skipped.length > 0 ? ' Run this command again later for the skipped nodes.' : '';
+        const advice = result.skipped.length > 0 ? ' Run this command again later for the skipped hosts.' : '';
         printResult(session, result, () => formatNfsResult(`Deleted storage pool ${pool}.${advice}`, result));
       }),
     );

@@ -259,7 +259,7 @@ export const connectLanCommand: CommandFactory = (run) =>
   withChangeOptions(
     defineCommand(
       'connect-lan',
-      'Connect VMs to the LAN: create a bridge on every node, and a VM network that uses it.',
+      'Connect VMs to the LAN: create a bridge on every host, and a VM network that uses it.',
       ['quorate network connect-lan'],
     )
       .option('--bridge <name>', 'name of the bridge', 'br0')

@@ -141,7 +141,7 @@ export const imageFetchCommand: CommandFactory = (run) =>
   )
     .argument('<image>', 'name of a catalog image, as shown by "quorate image catalog list"')
     .addOption(
-      new Option('--arch <arch>', 'CPU architecture (default: that of most nodes)').choices(CATALOG_ARCHITECTURES),
+      new Option('--arch <arch>', 'CPU architecture (default: that of most hosts)').choices(CATALOG_ARCHITECTURES),
     )
     .option(...NO_WAIT_OPTION)
     .action(

@@ -158,7 +158,7 @@ const createCommand: CommandFactory = (run) =>
       '--cluster-file <name>',
       'use a file that is already in the cluster (see "quorate file list"); deleting the image does not delete the file',
     )
-    .option('--url <url>', 'URL from which a node downloads the image; requires a checksum')
+    .option('--url <url>', 'URL from which a host downloads the image; requires a checksum')
     .option('--vm <name>', 'stopped VM to save as an image')
     .option('--disk <position>', 'disk of that VM, starting at 0; required if the VM has several disks')
     .option('--sha256 <hex>', 'expected SHA-256 checksum of the file')
@@ -169,7 +169,7 @@ const createCommand: CommandFactory = (run) =>
         'expected format of the image; required for a raw image that is not bootable',
       ).choices(SourceFormatSchema.options),
     )
-    .option('--node <name>', 'preferred node for the import')
+    .option('--node <name>', 'preferred host for the import')
     .option('--pool <name>', 'storage pool that gets the first copy (default: local)')
     .addOption(defaultOption('arch', 'CPU architecture of VMs from this image'))
     .addOption(defaultOption('firmware', 'firmware of VMs from this image (default: detected from the image)'))
@@ -199,12 +199,12 @@ const setCommand: CommandFactory = (run) =>
 const copyCommand: CommandFactory = (run) =>
   defineCommand(
     'copy',
-    'Copy an image to a storage pool of a node, to keep a second copy or to make the first VM there start sooner.',
+    'Copy an image to a storage pool of a host, to keep a second copy or to make the first VM there start sooner.',
     ['quorate image copy debian-13 --node node2'],
   )
     .argument(...NAME_ARGUMENT)
-    .requiredOption('--node <name>', 'node that gets the copy')
-    .option('--pool <name>', 'storage pool on that node (default: local)')
+    .requiredOption('--node <name>', 'host that gets the copy')
+    .option('--pool <name>', 'storage pool on that host (default: local)')
     .option(...NO_WAIT_OPTION)
     .action(
       run(async (session, { wait, node = '', pool }: TaskOptions & { node?: string; pool?: string }, [name = '']) => {
@@ -214,7 +214,7 @@ const copyCommand: CommandFactory = (run) =>
           api.images.copy.mutate(input, callOptions),
         );
         if (wait) await followTask(session, client, task.jobId);
-        printResult(session, task, () => (wait ? `Copied image ${name} to node ${node}.\n` : `${task.jobId}\n`));
+        printResult(session, task, () => (wait ? `Copied image ${name} to host ${node}.\n` : `${task.jobId}\n`));
       }),
     );
 

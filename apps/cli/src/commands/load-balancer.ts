@@ -49,12 +49,12 @@ const COLUMNS: readonly Column<LoadBalancer>[] = [
   },
   { title: 'SELECTOR', cell: ({ spec }) => spec.selector },
   ENFORCED_COLUMN,
-  { title: 'NODE', cell: ({ status }) => status.node ?? '-', isWideOnly: true },
+  { title: 'HOST', cell: ({ status }) => status.node ?? '-', isWideOnly: true },
   LABELS_COLUMN,
 ];
 const BACKEND_COLUMNS: readonly Column<LoadBalancer['status']['backends'][number]>[] = [
   { title: 'BACKEND', cell: ({ vm }) => vm },
-  { title: 'NODE', cell: ({ node }) => node },
+  { title: 'HOST', cell: ({ node }) => node },
   { title: 'ADDRESS', cell: ({ address, port }) => `${address}:${port}` },
   { title: 'HEALTH', cell: ({ health, detail }) => (detail === '' ? health : `${health} (${detail})`) },
 ];
@@ -70,7 +70,7 @@ const formatLoadBalancer = (balancer: LoadBalancer, { terminal }: Session): stri
     ['Reason', message || null],
     ['Network', spec.network],
     ['Address', `${name}:${spec.port} (${address})`],
-    ['Node', node],
+    ['Host', node],
     ['Published at', spec.published && (endpoints.join(', ') || `port ${spec.published.port}`)],
     ['Allowed sources', spec.published && (spec.published.allowedSources.join(', ') || 'any')],
     ['Selector', spec.selector],
@@ -94,7 +94,7 @@ const withSpecOptions = (command: ReturnType<typeof defineCommand>) =>
     .option('--target-port <port>', 'TCP port of the backends (default: the same as --port)')
     .option('--network <name>', 'overlay network of the load balancer and its backends (default: default)')
     .option('--address <address>', 'address inside the network (default: a free address)')
-    .option('--publish <port>', 'also listen on this port of every node and of the virtual IP, or "none"')
+    .option('--publish <port>', 'also listen on this port of every host and of the virtual IP, or "none"')
     .option(
       '--allow-from <ranges>',
       'comma-separated IPv4 addresses or ranges that may use the published port, or "any"; can be repeated',

@@ -42,7 +42,7 @@ const COLUMNS: readonly Column<Network>[] = [
 ];
 const NIC_COLUMNS: readonly Column<Network['status']['vms'][number]>[] = [
   { title: 'VM', cell: ({ name }) => name },
-  { title: 'NODE', cell: ({ node }) => node },
+  { title: 'HOST', cell: ({ node }) => node },
   { title: 'ADDRESS', cell: ({ address }) => address ?? '' },
   { title: 'DNS NAME', cell: ({ dnsName }) => dnsName ?? '-', extra: 1 },
   { title: 'IPV6 ADDRESS', cell: ({ ipv6Address }) => ipv6Address ?? '-', isWideOnly: true },
@@ -54,13 +54,13 @@ const NIC_COLUMNS: readonly Column<Network['status']['vms'][number]>[] = [
 ];
 const BALANCER_COLUMNS: readonly Column<NetworkTopology['loadBalancers'][number]>[] = [
   { title: 'LOAD BALANCER', cell: ({ name }) => name },
-  { title: 'NODE', cell: ({ node }) => node ?? '-' },
+  { title: 'HOST', cell: ({ node }) => node ?? '-' },
   { title: 'ADDRESS', cell: ({ address, port }) => `${address}:${port}` },
   { title: 'PUBLISHED PORT', cell: ({ publishedPort }) => String(publishedPort ?? '-') },
   { title: 'BACKENDS', cell: ({ backends }) => backends.join(', ') },
 ];
 const NODE_COLUMNS: readonly Column<NetworkTopology['nodes'][number]>[] = [
-  { title: 'NODE', cell: ({ name }) => name },
+  { title: 'HOST', cell: ({ name }) => name },
   { title: 'MODE', cell: ({ mode }) => mode ?? '-' },
   { title: 'ENDPOINT', cell: ({ endpoint }) => endpoint ?? '-' },
   { title: 'STATUS', cell: (node) => formatNodeStatus(node) },
@@ -125,7 +125,7 @@ const readTopologyText = async (session: Session, { name }: { readonly name: str
 
 const topologyCommand = defineQueryCommand('--topology')({
   description:
-    'Show a network with its VMs, load balancers and nodes, all of which are also in the JSON or YAML output.',
+    'Show a network with its VMs, load balancers and hosts, all of which are also in the JSON or YAML output.',
   examples: ['quorate network show --topology default -o json | jq .nodes'],
   argument: NAME_ARGUMENT,
   nameSchema: networkKind.namedSchema,
@@ -141,7 +141,7 @@ type CreateOptions = Partial<
 const createCommand: CommandFactory = (run) =>
   defineCommand(
     'create',
-    'Create a private overlay network across all nodes, or a bridge network. A bridge network uses an existing Linux bridge on the nodes.',
+    'Create a private overlay network across all hosts, or a bridge network. A bridge network uses an existing Linux bridge on the hosts.',
     [
       'quorate network create backstage',
       'quorate network create office --bridge br0',
@@ -150,7 +150,7 @@ const createCommand: CommandFactory = (run) =>
     ],
   )
     .argument('<name>', 'name of the new network (lowercase letters, digits and hyphens)')
-    .option('--bridge <name>', 'create a bridge network on this Linux bridge, which must already exist on the nodes')
+    .option('--bridge <name>', 'create a bridge network on this Linux bridge, which must already exist on the hosts')
     .option(
       '--cidr <subnet>',
       'subnet in CIDR notation (default: a free subnet for an overlay network, external DHCP for a bridge network)',
@@ -237,13 +237,13 @@ export const networkCommand = defineResourceCommand(networkKind, {
   list: { description: 'List networks and the number of VMs on each network.' },
   show: {
     description:
-      'Show a network with its VMs, load balancers and nodes. For the load balancers and nodes as JSON or YAML, use "quorate network show --topology".',
+      'Show a network with its VMs, load balancers and hosts. For the load balancers and hosts as JSON or YAML, use "quorate network show --topology".',
     examples: ['quorate network show default'],
     readMoreText: readTopologyText,
   },
   delete: {
     description:
-      'Delete a network that no VM uses. The Linux bridge of a bridge network is not removed from the nodes.',
+      'Delete a network that no VM uses. The Linux bridge of a bridge network is not removed from the hosts.',
   },
   subcommands: (derived) => [
     derived.list,

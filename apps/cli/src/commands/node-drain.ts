@@ -13,18 +13,18 @@ type DrainOptions = TaskOptions & Partial<Record<'yes' | 'allowDowntime' | 'live
 export const nodeDrainCommand: CommandFactory = (run) =>
   defineCommand(
     '--vms-only',
-    'Put a node into maintenance mode, migrate its VMs to other nodes, and wait until they have left. A VM is restarted, paused or shut down only after your confirmation, or with --allow-downtime. The command fails if a VM still runs on the node.',
+    'Migrate the VMs of a host to other hosts, and wait until they have left. The host accepts no new VMs until the maintenance ends. A VM is restarted, paused or shut down only after your confirmation, or with --allow-downtime. The command fails if a VM still runs on the host.',
     [
       'quorate host maintenance --vms-only rack-4 --dry-run',
       'quorate host maintenance --vms-only rack-4 --yes',
       'quorate host maintenance --vms-only rack-4 --allow-downtime',
     ],
   )
-    .argument('<node>', 'name of the node')
+    .argument('<node>', 'name of the host')
     .option('--dry-run', 'show the plan without changing anything')
     .option('--allow-downtime', 'accept the plan without a prompt, including its restarts, pauses and shutdowns')
     .addOption(
-      new Option('--live-only', 'leave the VMs running on the node that would have downtime').conflicts(
+      new Option('--live-only', 'leave the VMs running on the host that would have downtime').conflicts(
         'allowDowntime',
       ),
     )
@@ -36,7 +36,7 @@ const drain = async (session: Session, options: DrainOptions, [name = '']: reado
   const { yes, allowDowntime, liveOnly } = options;
   validateInput(nodeKind.namedSchema, { name }, 'host maintenance --vms-only');
   const vms = await readPlan(session, name);
-  const table = vms.length === 0 ? `Node ${name} has no VMs.\n` : formatMigrationPlan(vms, session.terminal);
+  const table = vms.length === 0 ? `Host ${name} has no VMs.\n` : formatMigrationPlan(vms, session.terminal);
   if (options.dryRun) return printResult(session, { vms }, () => table);
   const asks = vms.length > 0 && !yes && !allowDowntime;
   if (asks || !session.isJson) session.terminal[session.isJson ? 'err' : 'out'](table);
@@ -45,8 +45,8 @@ const drain = async (session: Session, options: DrainOptions, [name = '']: reado
   if (asks)
     await confirm(session, {
       expected: name,
-      operation: `draining node ${name}`,
-      action: `drain this node${confirmed.length === 0 ? '' : `, with downtime for ${count(confirmed.length, 'VM')}`}`,
+      operation: `draining host ${name}`,
+      action: `drain this host${confirmed.length === 0 ? '' : `, with downtime for ${count(confirmed.length, 'VM')}`}`,
       pastParticiple: 'changed',
       flag: confirmed.length === 0 ? '--yes' : '--allow-downtime',
     });

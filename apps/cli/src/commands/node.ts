@@ -22,7 +22,7 @@ const formatFreeBytes = (free: number | null): string => (free === null ? 'unkno
 
 const formatNodes = (nodes: readonly Node[], { terminal }: Session): string => {
   if (nodes.length === 0)
-    return 'No nodes found. To run VMs on a replica, run "sudo quorated node enable" on its host. To add another host, run "quorate host add --vms-only".\n';
+    return 'No host runs VMs. To enable VMs, run "sudo quorated node enable" on a host. To add another host, run "quorate host add --vms-only".\n';
   return formatTable<Node>(
     [
       NAME_COLUMN,
@@ -94,7 +94,7 @@ export const nodeCommand = defineResourceCommand(nodeKind, {
   description: 'List the hosts that run VMs. To manage them, use "quorate host".',
   formatList: formatNodes,
   list: {
-    description: 'List nodes and the resources allocated to their VMs.',
+    description: 'List hosts and the resources allocated to their VMs.',
     examples: [
       'quorate node list -o wide',
       "quorate node list --json | jq -r '.items[] | select(.status.isAlive | not).metadata.name'",

@@ -31,11 +31,11 @@ type Migration = PlanRebalanceOutput['migrations'][number];
 
 const MAX_PARALLEL_MIGRATIONS = 16;
 const PLACEMENT_OPTIONS = [
-  ['--require-node <selector>', 'run only on nodes whose labels match, such as disk=ssd'],
-  ['--prefer-node <selector>', 'prefer nodes whose labels match'],
-  ['--require-anti-affinity <selector>', 'never share a node with VMs whose labels match, such as app=db'],
-  ['--prefer-anti-affinity <selector>', 'avoid sharing a node with VMs whose labels match'],
-  ['--anti-affinity <vm>', 'avoid sharing a node with the specified VM'],
+  ['--require-node <selector>', 'run only on hosts whose labels match, such as disk=ssd'],
+  ['--prefer-node <selector>', 'prefer hosts whose labels match'],
+  ['--require-anti-affinity <selector>', 'never share a host with VMs whose labels match, such as app=db'],
+  ['--prefer-anti-affinity <selector>', 'avoid sharing a host with VMs whose labels match'],
+  ['--anti-affinity <vm>', 'avoid sharing a host with the specified VM'],
 ] as const;
 
 export const withPlacementOptions = (command: Command): Command => {
@@ -61,7 +61,7 @@ export const parsePlacementOptions = (options: PlacementOptions) => {
 };
 
 export const vmExplainCommand: CommandFactory = (run) =>
-  defineCommand('--placement', 'Show which nodes can run a VM, how they rank, and why the other nodes are rejected.', [
+  defineCommand('--placement', 'Show which hosts can run a VM, how they rank, and why the other hosts are rejected.', [
     'quorate vm show --placement web1',
   ])
     .argument(...VM_ARGUMENT)
@@ -79,7 +79,7 @@ export const vmExplainCommand: CommandFactory = (run) =>
 export const rebalanceCommand: CommandFactory = (run) =>
   defineCommand(
     'rebalance',
-    'Live-migrate VMs to fix violated placement rules and to even out the allocated memory of the nodes. Shows the plan and asks for confirmation first.',
+    'Live-migrate VMs to fix violated placement rules and to even out the allocated memory of the hosts. Shows the plan and asks for confirmation first.',
     ['quorate cluster rebalance --dry-run', 'quorate cluster rebalance --parallel 4 --yes'],
   )
     .option('--dry-run', 'show the plan without migrating any VM')

@@ -51,7 +51,7 @@ const NAME_ARGUMENT = ['<pool>', 'name of the storage pool'] as const;
 const OWNER_KINDS = { vm: 'VM', image: 'image' } as const;
 
 const collect = (value: string, before: string[] | undefined): string[] => [...(before ?? []), value];
-const NODE_OPTION = ['--node <node>', 'node that uses the pool; repeat the option for each node', collect] as const;
+const NODE_OPTION = ['--node <node>', 'host that uses the pool; repeat the option for each host', collect] as const;
 const DEFAULT_OPTION = [
   '--default',
   'use the pool for new VMs that name no pool; if the pool is shared, those VMs also default to high availability',
@@ -111,11 +111,11 @@ const formatPath = ({ spec: { type, path = '-' } }: Pool): string =>
 const formatSize = (amount: number | null): string => (amount === null ? '-' : formatBytes(amount));
 
 const describeSharing = ({ spec, status: { supportsLocks } }: Pool): string => {
-  if (!spec.shared) return 'no (each node has a separate directory)';
-  if (supportsLocks === null) return 'yes (file locking was not tested because the pool has only one node)';
+  if (!spec.shared) return 'no (each host has a separate directory)';
+  if (supportsLocks === null) return 'yes (file locking was not tested because the pool has only one host)';
   return supportsLocks
-    ? 'yes (file locking works across nodes)'
-    : 'yes (file locking does NOT work across nodes, so QEMU cannot prevent two nodes from writing to the same disk)';
+    ? 'yes (file locking works across hosts)'
+    : 'yes (file locking does NOT work across hosts, so QEMU cannot prevent two hosts from writing to the same disk)';
 };
 
 const formatNodeState = ({ problem, state }: PoolNode): string => sanitizeLine(problem ?? state);
@@ -131,7 +131,7 @@ const formatLastScan = ({ status: { lastScan } }: Pool, { terminal }: Session): 
 const formatPools = (pools: readonly Pool[], session: Session): string => {
   const rows = pools.flatMap((pool) => pool.status.nodes.map((poolNode) => ({ pool, poolNode })));
   if (rows.length === 0)
-    return 'No storage pools found, because the cluster has no nodes. To add a node, run "quorate host add --vms-only".\n';
+    return 'No storage pools found, because no host runs VMs. To add a host, run "quorate host add --vms-only".\n';
   const formatShared = ({ spec, status: { supportsLocks } }: Pool): string =>
     spec.shared ? `yes${supportsLocks === false ? ', no file locking' : ''}` : 'no';
   const defaultColumn = {
@@ -141,7 +141,7 @@ const formatPools = (pools: readonly Pool[], session: Session): string => {
   return formatTable<(typeof rows)[number]>(
     [
       { title: 'NAME', cell: ({ pool }) => pool.metadata.fullName },
-      { title: 'NODE', cell: ({ poolNode }) => poolNode.node },
+      { title: 'HOST', cell: ({ poolNode }) => poolNode.node },
       { title: 'PATH', cell: ({ pool }) => formatPath(pool), extra: 1 },
       { title: 'SHARED', cell: ({ pool }) => formatShared(pool) },
       ...(pools.some(({ spec }) => spec.default) ? [defaultColumn] : []),
@@ -161,7 +161,7 @@ const formatPools = (pools: readonly Pool[], session: Session): string => {
 const getLocationLines = (pool: Pool): (readonly [string, string | null])[] =>
   pool.spec.ceph === undefined
     ? [
-        ['Directory', pool.spec.path ?? "inside each node's data directory"],
+        ['Directory', pool.spec.path ?? "inside each host's data directory"],
         ['Shared', describeSharing(pool)],
       ]
     : [
@@ -180,7 +180,7 @@ const formatPool = (pool: Pool, session: Session): string =>
     ...pool.status.nodes.map(
       (poolNode) =>
         [
-          `Node ${poolNode.node}`,
+          `Host ${poolNode.node}`,
           poolNode.state === 'ready'
             ? `${formatSize(poolNode.freeBytes)} of ${formatSize(poolNode.totalBytes)} free${formatMount(poolNode)}`
             : formatNodeState(poolNode),
@@ -205,7 +205,7 @@ const formatVolumes = ({ volumes, repositories, isComplete }: PoolVolumes, { ter
   const rows = formatTable<PoolItem>(
     [
       { title: 'VOLUME', cell: (item) => (item.kind === 'volume' ? sanitizeLine(item.name) : `repository ${item.id}`) },
-      { title: 'NODE', cell: ({ node }) => node ?? 'all' },
+      { title: 'HOST', cell: ({ node }) => node ?? 'all' },
       { title: 'STATE', cell: (item) => (item.kind === 'volume' ? item.state : '-') },
       { title: 'OWNER', cell: describeOwner },
       { title: 'USED', cell: ({ sizeBytes }) => formatSize(sizeBytes), align: 'right' },
@@ -220,13 +220,13 @@ const formatVolumes = ({ volumes, repositories, isComplete }: PoolVolumes, { ter
     items,
     terminal,
   );
-  return `${items.length === 0 ? 'No volumes.\n' : rows}${isComplete ? '' : 'This list is incomplete because a node did not respond or has too many volumes to list.\n'}`;
+  return `${items.length === 0 ? 'No volumes.\n' : rows}${isComplete ? '' : 'This list is incomplete because a host did not respond or has too many volumes to list.\n'}`;
 };
 
 const formatUsage = (usage: readonly PoolUsage[], { terminal }: Session): string =>
   formatTable<PoolUsage>(
     [
-      { title: 'NODE', cell: ({ node }) => node ?? 'all' },
+      { title: 'HOST', cell: ({ node }) => node ?? 'all' },
       ...USAGE_PARTS.map(({ key, label }) => ({
         title: label.toUpperCase(),
         cell: ({ space }: PoolUsage) => (space === null ? 'unknown' : formatBytes(space[key])),
@@ -278,7 +278,7 @@ const createCommand: CommandFactory = (run) =>
   withCephOptions(
     defineCommand(
       'create',
-      'Create a storage pool from an existing directory or Ceph pool. Quorate tests the pool on each node. For a directory, it also tests whether the nodes share it and whether file locking works. Requires the admin role.',
+      'Create a storage pool from an existing directory or Ceph pool. Quorate tests the pool on each host. For a directory, it also tests whether the hosts share it and whether file locking works. Requires the admin role.',
       [
         'quorate storage create fast --node n1 --path /srv/fast',
         'quorate storage create nas --node n1 --node n2 --path /mnt/nas --shared',
@@ -290,10 +290,10 @@ const createCommand: CommandFactory = (run) =>
     .option('--ceph-pool <pool>', 'Ceph pool that stores the images, or POOL/NAMESPACE')
     .addOption(new Option('--type <type>', 'a directory, or Ceph RBD').choices(Object.keys(POOL_TYPES)).default('dir'))
     .requiredOption(...NODE_OPTION)
-    .option('--path <directory>', 'absolute path of the directory, which must already exist on each node')
+    .option('--path <directory>', 'absolute path of the directory, which must already exist on each host')
     .option(
       '--shared',
-      'mark the pool as shared; its directory must be on storage that all of its nodes mount, such as NFS',
+      'mark the pool as shared; its directory must be on storage that all of its hosts mount, such as NFS',
     )
     .option(...DEFAULT_OPTION)
     .action(
@@ -312,7 +312,7 @@ const setCommand: CommandFactory = (run) =>
   withCephOptions(
     defineCommand(
       'set',
-      'Replace the list of nodes in a storage pool, or change its Ceph monitors, user or key. Quorate tests the pool again. You can also make the pool the default for new VMs. Requires the admin role.',
+      'Replace the list of hosts in a storage pool, or change its Ceph monitors, user or key. Quorate tests the pool again. You can also make the pool the default for new VMs. Requires the admin role.',
       [
         'quorate storage set nas --node n1 --node n2 --node n3',
         'quorate storage set nas --default',
@@ -351,7 +351,7 @@ const scanCommand: CommandFactory = (run) =>
           `Storage pool ${name}: ${count(result.volumes, 'volume')}, ${result.discovered} new, ${result.missing} missing, ${formatBytes(result.freeBytes)} free`,
           ...result.first.discovered.map((volume) => `New volume: ${volume}`),
           ...result.first.missing.map((volume) => `Missing volume: ${volume}`),
-          ...result.skippedNodes.map((node) => `Node ${node} was not scanned because it did not report on this pool.`),
+          ...result.skippedNodes.map((node) => `Host ${node} was not scanned because it did not report on this pool.`),
         ];
         printResult(session, result, () => lines.map((line) => `${sanitizeLine(line)}\n`).join(''));
       }),
@@ -363,7 +363,7 @@ export const storageCommand = defineResourceCommand(poolKind, {
   requiresAdmin: true,
   formatList: formatPools,
   formatDetails: formatPool,
-  list: { description: 'List storage pools with their free space and number of volumes on each node.' },
+  list: { description: 'List storage pools with their free space and number of volumes on each host.' },
   show: {
     description:
       'Show a storage pool, what fills it, and when it will be full. For its contents as JSON or YAML, use "quorate storage show --volumes".',

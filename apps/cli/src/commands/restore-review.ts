@@ -29,7 +29,7 @@ const fetchPage = (client: QuorateClient, query: Partial<RestoreChangesQuery>) =
 export const restoreChangesCommand: CommandFactory = (run) =>
   defineCommand(
     '--changes',
-    'List how the latest restore, or a planned restore or undo, differs from the newer data and the nodes.',
+    'List how the latest restore, or a planned restore or undo, differs from the newer data and the hosts.',
     [
       'quorate cluster restore status --changes',
       'quorate cluster restore status --changes --backup quorate-20260606T031500Z.db',

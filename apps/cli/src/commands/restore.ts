@@ -28,7 +28,7 @@ import { restoreAcceptCommand, restoreChangesCommand } from './restore-review';
 
 const POLL_MS = 200;
 const CANCEL_HELP = 'cancel the operations that are in the way, without a prompt';
-const ACCEPT_HELP = 'accept the defaults of the review in advance: keep the newer rules, and confirm no node as off';
+const ACCEPT_HELP = 'accept the defaults of the review in advance: keep the newer rules, and confirm no host as off';
 
 type StartOptions = { readonly cancelOperations?: boolean; readonly yes?: boolean; readonly accept?: boolean };
 type Progress = { readonly restore: RestoreStatus; readonly review: RestoreStatusOutput['review'] };

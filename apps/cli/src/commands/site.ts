@@ -52,7 +52,7 @@ const formatStatus = ({ location, unreachableNodes, items }: SiteStatus, { termi
     items.length === 0 ? 'The cluster has no files, images or VMs.\n' : table,
     `\nObject store: ${sanitizeLine(location)}\n`,
     withoutBackup === 0 ? '' : `Without a backup in the object store: ${withoutBackup} of ${items.length}\n`,
-    unreachableNodes.length === 0 ? '' : `Unreachable nodes: ${unreachableNodes.join(', ')}\n`,
+    unreachableNodes.length === 0 ? '' : `Unreachable hosts: ${unreachableNodes.join(', ')}\n`,
     ...items.map(({ warning }) => (warning === undefined ? '' : `Warning: ${sanitizeLine(warning)}\n`)),
   ].join('');
 };
@@ -93,7 +93,7 @@ const restore = async (session: Session, options: RestoreOptions) => {
   const input = validateInput(RestoreSiteInputSchema, { ...request, confirm: SITE_RESTORE_CONFIRMATION });
   if (!yes) {
     session.terminal.err(
-      `${formatStatus(status, session)}\nEverything that is missing is restored. A scan of the object store may find later backups.\nUnreachable nodes are deleted. Make sure that they are permanently down, or their VMs will run twice.\nA former host whose name a new host uses is also treated as powered off.\n${describeDisarmedHostRisk('this cluster')}\n`,
+      `${formatStatus(status, session)}\nEverything that is missing is restored. A scan of the object store may find later backups.\nUnreachable hosts are deleted. Make sure that they are permanently down, or their VMs will run twice.\nA former host whose name a new host uses is also treated as powered off.\n${describeDisarmedHostRisk('this cluster')}\n`,
     );
     await confirm(session, {
       expected: SITE_RESTORE_CONFIRMATION,
@@ -113,7 +113,7 @@ const restore = async (session: Session, options: RestoreOptions) => {
 const restoreCommand: CommandFactory = (run) =>
   defineCommand(
     'restore',
-    'Restore all missing files, images and VMs from the object store. Each VM keeps its identity. Run this command after "quorated restore --from-bucket", when the new nodes have joined. Requires the admin role.',
+    'Restore all missing files, images and VMs from the object store. Each VM keeps its identity. Run this command after "quorated restore --from-bucket", when the new hosts have joined. Requires the admin role.',
     ['quorate cluster site restore', 'quorate cluster site restore --fallback-pool local --no-start'],
   )
     .option('--fallback-pool <pool>', 'storage pool for the disks whose own pool is unavailable')

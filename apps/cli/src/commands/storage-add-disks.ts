@@ -215,7 +215,7 @@ export const enableCommand: CommandFactory = (run) =>
       ],
     )
       .option('--pool <name>', `name of the new storage pool (default: ${DEFAULT_STORAGE_POOL})`)
-      .option('--network <cidr>', 'separate network for Ceph, in which every node has an address (cannot be changed)'),
+      .option('--network <cidr>', 'separate network for Ceph, in which every host has an address (cannot be changed)'),
   ).action(run(enable));
 
 const addDisks = async (session: Session, options: Options, [old]: readonly string[]): Promise<void> => {
@@ -236,7 +236,7 @@ export const addDiskCommand: CommandFactory = (run) =>
   withDiskOptions(
     defineCommand(
       'add-disk',
-      'Erase disks and add them to replicated storage. A disk of another node adds that host.',
+      'Erase disks and add them to replicated storage. A disk of a further host adds that host.',
       ['quorate storage add-disk', 'quorate storage add-disk --disk n4:S4EWNX0R4'],
     ),
   ).action(run(addDisks));

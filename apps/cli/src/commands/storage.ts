@@ -112,7 +112,7 @@ const keepDiskCommand: CommandFactory = (run) =>
 const removeHostCommand: CommandFactory = (run) =>
   defineCommand(
     'remove-host',
-    'Remove all disks and the Ceph monitor of a host. The host does not have to be online, and it stays a node of the cluster.',
+    'Remove all disks and the Ceph monitor of a host. The host does not have to be online, and it stays in the cluster.',
     ['quorate storage remove-host n4 --wait'],
   )
     .argument('<host>', 'name of the host')

@@ -55,10 +55,10 @@ const withSpecOptions = (command: Command): Command =>
     .addOption(
       new Option(
         '--to <destination>',
-        'where to store the backups (default: the object store if one is configured, otherwise a trusted node)',
+        'where to store the backups (default: the object store if one is configured, otherwise a trusted host)',
       ).choices(['node', 'object-store']),
     )
-    .option('--node <node>', 'node to store the backups on')
+    .option('--node <node>', 'host to store the backups on')
     .option('--pool <pool>', 'storage pool to store the backups in')
     .option('--keep-last <n>', 'keep the latest N backups of each VM')
     .option('--keep-hourly <n>', 'keep one backup for each of N hours')

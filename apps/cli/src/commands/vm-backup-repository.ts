@@ -19,7 +19,7 @@ const PruneResultSchema = z.object({ id: z.string(), freedBytes: z.number(), siz
 
 /** Formats the location of a backup or a repository. */
 export const formatLocation = ({ place }: Pick<BackupRepository, 'place'>): string =>
-  place.kind === 'node' ? `node ${place.node}, pool ${place.pool}` : 'object store';
+  place.kind === 'node' ? `host ${place.node}, pool ${place.pool}` : 'object store';
 
 const listCommand: CommandFactory = (run) =>
   defineCommand('list', 'List the backup repositories with their size and last check.', [

@@ -49,12 +49,12 @@ const withDestinationOptions = (command: Command): Command =>
     .addOption(
       new Option(
         '--to <destination>',
-        'where to store the backup (default: the S3 object store used for cluster backups if one is configured, otherwise a trusted node)',
+        'where to store the backup (default: the S3 object store used for cluster backups if one is configured, otherwise a trusted host)',
       ).choices(['node', 'object-store']),
     )
     .option(
       '--node <node>',
-      "trusted node to store the backup on (default: another trusted node, or the VM's own node if there is none)",
+      "trusted host to store the backup on (default: another trusted host, or the VM's own host if there is none)",
     )
     .option('--pool <pool>', 'directory pool to store the backup in, such as an NFS mount (default: "local")');
 const formatMode = ({ isIncremental }: VmBackup): string => (isIncremental ? 'incremental' : 'full');
@@ -254,7 +254,7 @@ const restoreCommand: CommandFactory = (run) =>
     .option('--new-identity', "create an independent copy even under the original's name")
     .option(
       '--node <node>',
-      'node to create the VM on (default: the node with the smallest share of its memory allocated)',
+      'host to create the VM on (default: the host with the smallest share of its memory allocated)',
     )
     .option('--pool <pool>', "storage pool for all disks (default: each disk's original pool)")
     .option(
@@ -283,7 +283,7 @@ const restoreCommand: CommandFactory = (run) =>
           'restore',
         );
         const formatSuccess = async (task: { readonly node: string; readonly name: string }, client: QuorateClient) =>
-          `Restored the backup as VM ${newName} on node ${task.node}. The VM is ${start ? 'running' : 'stopped'}.${await describeBackgroundCopy(client, task.name)}`;
+          `Restored the backup as VM ${newName} on host ${task.node}. The VM is ${start ? 'running' : 'stopped'}.${await describeBackgroundCopy(client, task.name)}`;
         await runTask(session, {
           wait,
           request: (api, callOptions) => api.vmBackups.restore.mutate(input, callOptions),
@@ -358,7 +358,7 @@ const deleteCommand: CommandFactory = (run) =>
 
 export const vmBackupCommand = defineCommandGroup(
   'backup',
-  "Manage VM backups. A VM backup is a copy of a VM's disks on another node or in the object store.",
+  "Manage VM backups. A VM backup is a copy of a VM's disks on another host or in the object store.",
   [
     forEachVm(createCommand),
     withForms(listCommand, [vmBackupStatusCommand]),

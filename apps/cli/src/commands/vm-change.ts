@@ -102,14 +102,14 @@ const waitForChange = async (session: Session, client: QuorateClient, change: Ch
     const message =
       silentNode === null
         ? progress.message
-        : `Node ${silentNode} is not responding. The change stays requested, even if you press Ctrl-C.`;
+        : `Host ${silentNode} is not responding. The change stays requested, even if you press Ctrl-C.`;
     if (message !== lastMessage && !session.isJson) session.terminal.err(`${sanitizeLine(message)}\n`);
     lastMessage = message;
     unreachableMs = silentNode === null ? 0 : unreachableMs + POLL_MS;
     if (unreachableMs >= NODE_TIMEOUT_MS)
       throw new AppError('NODE_UNREACHABLE', {
-        message: `node ${silentNode} is not responding, so the change to VM ${name} is not applied yet`,
-        hint: `The change stays requested, and the node applies it when it reconnects. Run "quorate vm wait ${name}" to keep waiting.`,
+        message: `host ${silentNode} is not responding, so the change to VM ${name} is not applied yet`,
+        hint: `The change stays requested, and the host applies it when it reconnects. Run "quorate vm wait ${name}" to keep waiting.`,
         data: change,
       });
   }

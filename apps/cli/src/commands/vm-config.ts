@@ -48,7 +48,7 @@ const withHardwareOptions = (command: Command): Command =>
     )
     .option(
       '--forward <host:guest[/udp]>',
-      'forward a port on the node to a port on the VM\'s first NIC; add +preserve or +proxy-protocol to pass on the client address; can be repeated, or "none"',
+      'forward a port on the host to a port on the VM\'s first NIC; add +preserve or +proxy-protocol to pass on the client address; can be repeated, or "none"',
       collect,
     )
     .option(
@@ -58,7 +58,7 @@ const withHardwareOptions = (command: Command): Command =>
     )
     .option(
       '--ha',
-      'enable high availability, which restarts the VM on another node if its node fails; requires a shared storage pool',
+      'enable high availability, which restarts the VM on another host if its host fails; requires a shared storage pool',
     );
 
 const parseDevice = (text: string) =>
@@ -170,7 +170,7 @@ export const vmCreateCommand: CommandFactory = (run) =>
   )
     .option(
       '--node <node>',
-      'node to create the VM on (default: the node with the smallest share of its memory allocated)',
+      'host to create the VM on (default: the host with the smallest share of its memory allocated)',
     )
     .option(
       '--pool <pool>',
@@ -178,7 +178,7 @@ export const vmCreateCommand: CommandFactory = (run) =>
     )
     .option(
       '--forward-ssh',
-      'forward a free port on the node to port 22, for SSH clients that cannot use "quorate ssh"',
+      'forward a free port on the host to port 22, for SSH clients that cannot use "quorate ssh"',
     )
     .option('--no-ha', 'create the VM without high availability, even in a shared default pool')
     .option('--label <key=value>', 'label of the VM; can be repeated', collect)
@@ -222,7 +222,7 @@ export const vmCreateCommand: CommandFactory = (run) =>
                 return formatCreatedVm(vm, { start, hasKeys: options.sshKey !== undefined });
               },
               // The VM exists, so a failed read must not make the command fail.
-              () => `Created VM ${name} on node ${task.node}. For details, run "quorate vm show ${name}".`,
+              () => `Created VM ${name} on host ${task.node}. For details, run "quorate vm show ${name}".`,
             ),
         });
         if (ha) await warnAboutHa(session, name);

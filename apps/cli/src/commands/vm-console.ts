@@ -108,7 +108,7 @@ const stayConnected = async (
     signal.throwIfAborted();
     if (error !== null && !(state.hasBeenOpen && (isRetryableQueryError(error) || error.code === 'NODE_UNREACHABLE')))
       throw error;
-    if (state.isOpen) onLost(error?.message ?? 'the node closed the console');
+    if (state.isOpen) onLost(error?.message ?? 'the host closed the console');
     state.isOpen = false;
     await systemClock.sleep(state.retryDelayMs, signal);
     state.retryDelayMs = Math.min(MAX_RETRY_DELAY_MS, state.retryDelayMs * 2);

@@ -153,7 +153,7 @@ const formatOutcome = ({ metadata: { fullName: name }, status }: Vm, isStarted: 
   const afterSuccess = status.imported?.isSourceOff ? start : confirmation;
   const next = status.imported?.bootTest?.outcome === 'failed' ? 'The VM stays stopped.' : afterSuccess;
   return [
-    `Imported VM ${name} on node ${status.node}. Disks: ${sizes}.`,
+    `Imported VM ${name} on host ${status.node}. Disks: ${sizes}.`,
     sanitizeLine(describeImportResult(status.imported ?? {})),
     `${isStarted ? 'The VM was started.' : next}\n`,
   ].join('\n');
@@ -276,7 +276,7 @@ export const vmImportCommand: CommandFactory = (run) =>
           NicModelSchema.options,
         ),
       )
-      .option('--node <node>', 'node to create the VM on (default: chosen by the scheduler)')
+      .option('--node <node>', 'host to create the VM on (default: chosen by the scheduler)')
       .option('--pool <pool>', 'storage pool for the disks (default: the default pool, or "local")')
       .option('--ha', 'enable high availability (default: enabled if the VM gets a shared default pool)')
       .option('--no-ha', 'import the VM without high availability, even into a shared default pool')

@@ -18,19 +18,19 @@ type MigrateOptions = TaskOptions &
 export const vmMigrateCommand: CommandFactory = (run) =>
   defineVmTaskCommand(
     'migrate',
-    'Migrate a VM to another node or storage pool. A running VM is live-migrated. If that is not possible, the VM is restarted or paused only after your confirmation, or with --allow-downtime.',
+    'Migrate a VM to another host or storage pool. A running VM is live-migrated. If that is not possible, the VM is restarted or paused only after your confirmation, or with --allow-downtime.',
     [
       'quorate vm migrate web1 n2',
-      'quorate vm migrate web1                      # choose the target node automatically',
+      'quorate vm migrate web1                      # choose the target host automatically',
       'quorate vm migrate web1 n2 --pool nas --dry-run',
     ],
   )
-    .argument('[node]', 'target node (default: the node with the smallest share of its memory allocated)')
-    .option('--node <node>', 'target node, as an alternative to the argument (also --target or --to)')
+    .argument('[node]', 'target host (default: the host with the smallest share of its memory allocated)')
+    .option('--node <node>', 'target host, as an alternative to the argument (also --target or --to)')
     .addOption(new Option('--target <node>').hideHelp())
     .addOption(new Option('--to <node>').hideHelp())
     .option('--pool <pool>', "target storage pool for the VM's disks (default: the current pool)")
-    .option('--bandwidth <size>', 'bandwidth limit per second, such as 100M (a lower limit of either node applies)')
+    .option('--bandwidth <size>', 'bandwidth limit per second, such as 100M (a lower limit of either host applies)')
     .option('--dry-run', 'show the plan without migrating the VM')
     .option('--allow-downtime', 'restart or pause a running VM that cannot be live-migrated')
     .addOption(new Option('--live-only', 'fail instead of asking to accept downtime').conflicts('allowDowntime'))
@@ -70,7 +70,7 @@ const migrate = async (
       const report = lastMigration?.jobId === task.jobId ? lastMigration : undefined;
       if (report?.relayReason) session.terminal.err(`Warning: ${sanitizeLine(describeRelay(report.relayReason))}\n`);
       const pause = report?.pauseMs ? ` The guest was paused for ${formatElapsed(report.pauseMs)}.` : '';
-      return `Migrated VM ${name} to node ${task.node}${pool ? `, storage pool ${pool}` : ''}.${pause}`;
+      return `Migrated VM ${name} to host ${task.node}${pool ? `, storage pool ${pool}` : ''}.${pause}`;
     },
   });
 };
@@ -83,7 +83,7 @@ const resolveTargetNode = ({ node, target, to }: MigrateOptions, argument: strin
   const names = [...new Set([argument, node, target, to])].filter((name) => name !== undefined);
   if (names.length <= 1) return names[0];
   throw new AppError('INVALID_INPUT', {
-    message: `more than one target node was specified: ${names.join(', ')}`,
-    hint: 'Specify only one target node.',
+    message: `more than one target host was specified: ${names.join(', ')}`,
+    hint: 'Specify only one target host.',
   });
 };

@@ -81,7 +81,7 @@ const requireNoBlockers = ({ blockers: [first] }: VmMovePlan): void => {
 export const vmMoveCommand: CommandFactory = (run) =>
   defineVmChangeCommand(
     'move',
-    'Move a stopped VM to another project, after a preview of the effects on its networks, quota and backups. Requires the admin role. To change the node or the storage pool, use "quorate vm migrate".',
+    'Move a stopped VM to another project, after a preview of the effects on its networks, quota and backups. Requires the admin role. To change the host or the storage pool, use "quorate vm migrate".',
     [
       'quorate vm move web1 --to-project shop --dry-run',
       'quorate vm move web1 --to-project shop',

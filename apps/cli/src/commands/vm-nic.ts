@@ -161,7 +161,7 @@ const withNicOptions = (command: Command): Command =>
     )
     .option(
       '--forward <host:guest[/udp]>',
-      'forward a port on the node to this NIC; add +preserve or +proxy-protocol to pass on the client address; repeat for each port, or use "none"',
+      'forward a port on the host to this NIC; add +preserve or +proxy-protocol to pass on the client address; repeat for each port, or use "none"',
       (value: string, before: readonly string[] = []) => [...before, value],
     );
 

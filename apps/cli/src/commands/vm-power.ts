@@ -44,7 +44,7 @@ const simpleCommand =
         return runTask(session, {
           wait,
           request: (api, callOptions) => api.vms[action].mutate(input, callOptions),
-          formatSuccess: ({ node }) => `VM ${name} ${result} on node ${node}.`,
+          formatSuccess: ({ node }) => `VM ${name} ${result} on host ${node}.`,
         });
       }),
     );
@@ -62,7 +62,7 @@ const startCommand: CommandFactory = (run) =>
         return runChange(session, {
           wait,
           request: (api, callOptions) => api.vms.start.mutate(input, callOptions),
-          formatSuccess: ({ node }) => `VM ${name} is running on node ${node}.`,
+          formatSuccess: ({ node }) => `VM ${name} is running on host ${node}.`,
         });
       }),
     );
@@ -117,7 +117,7 @@ const rebootCommand: CommandFactory = (run) =>
           wait,
           request: (api, callOptions) =>
             force ? api.vms.reset.mutate({ name }, callOptions) : api.vms.reboot.mutate(input, callOptions),
-          formatSuccess: ({ node }) => `VM ${name} was ${force ? 'reset' : 'rebooted'} on node ${node}.`,
+          formatSuccess: ({ node }) => `VM ${name} was ${force ? 'reset' : 'rebooted'} on host ${node}.`,
         });
       }),
     );

@@ -24,7 +24,7 @@ type AdoptOptions = TaskOptions & {
   readonly nic?: readonly string[];
 };
 
-const NODE_ARGUMENT = ['<node>', 'node that has the VM'] as const;
+const NODE_ARGUMENT = ['<node>', 'host that has the VM'] as const;
 const ID_ARGUMENT = ['<id>', 'ID of the VM'] as const;
 const EXAMPLE = 'rack-4 0b5e7c1a-3d2f-4a6b-8c9d-1e2f3a4b5c6d';
 
@@ -32,7 +32,7 @@ const formatUnmanagedVms = (vms: readonly UnmanagedVm[], { terminal }: Session):
   if (vms.length === 0) return 'No unmanaged VMs found.\n';
   const table = formatTable<UnmanagedVm>(
     [
-      { title: 'NODE', cell: ({ node }) => node },
+      { title: 'HOST', cell: ({ node }) => node },
       { title: 'ID', cell: ({ id }) => id },
       { title: 'NAME', cell: ({ name }) => name },
       { title: 'STATE', cell: ({ state }) => state },
@@ -52,7 +52,7 @@ const formatUnmanagedVms = (vms: readonly UnmanagedVm[], { terminal }: Session):
 export const listUnmanagedCommand: CommandFactory = (run) =>
   defineCommand(
     '--unmanaged',
-    'List the unmanaged VMs of all connected nodes. The nodes report these values, and Quorate cannot verify them.',
+    'List the unmanaged VMs of all connected hosts. The hosts report these values, and Quorate cannot verify them.',
     ['quorate vm list --unmanaged -o wide'],
   ).action(
     run(async (session) => {
@@ -73,14 +73,14 @@ const adoptCommand: CommandFactory = (run) =>
     .argument(...NODE_ARGUMENT)
     .argument(...ID_ARGUMENT)
     .requiredOption('--to-project <project>', 'project that gets the VM')
-    .option('--name <name>', 'name of the VM in that project (default: its name on the node)')
+    .option('--name <name>', 'name of the VM in that project (default: its name on the host)')
     .option(
       '--label <key=value>',
       'label of the VM, which selects its security groups; can be repeated',
       (value: string, before: readonly string[] = []) => [...before, value],
     )
     .option(...NIC_MAPPING_OPTION)
-    .option('--no-wait', 'exit without waiting until the node has applied the change')
+    .option('--no-wait', 'exit without waiting until the host has applied the change')
     .action(
       run((session, { toProject, name: newName, label, nic, wait }: AdoptOptions, [node = '', id = '']) => {
         const labels = label && applyLabelChanges({}, label);
@@ -89,7 +89,7 @@ const adoptCommand: CommandFactory = (run) =>
         return runChange(session, {
           wait,
           request: (api, callOptions) => api.vms.adoptUnmanaged.mutate(input, callOptions),
-          formatSuccess: (change) => `Adopted VM ${change.name} on node ${node}.`,
+          formatSuccess: (change) => `Adopted VM ${change.name} on host ${node}.`,
         });
       }),
     );
@@ -97,7 +97,7 @@ const adoptCommand: CommandFactory = (run) =>
 const discardCommand: CommandFactory = (run) =>
   defineCommand(
     'discard',
-    'Power off an unmanaged VM and remove it from its node. Its volumes stay in their storage pools.',
+    'Power off an unmanaged VM and remove it from its host. Its volumes stay in their storage pools.',
     [`quorate vm unmanaged discard ${EXAMPLE} --yes`],
   )
     .argument(...NODE_ARGUMENT)
@@ -110,20 +110,20 @@ const discardCommand: CommandFactory = (run) =>
           await confirm(session, {
             expected: node,
             operation: `discarding VM ${id}`,
-            action: 'power off this VM and remove it from this node',
+            action: 'power off this VM and remove it from this host',
             pastParticiple: 'discarded',
           });
         const client = await session.connect();
         const result = await client.request(DiscardVmOutputSchema, (api, callOptions) =>
           api.vms.discardUnmanaged.mutate(input, callOptions),
         );
-        printResult(session, result, () => `Discarded VM ${id} from node ${node}. Its volumes were not deleted.\n`);
+        printResult(session, result, () => `Discarded VM ${id} from host ${node}. Its volumes were not deleted.\n`);
       }),
     );
 
 /** The `quorate vm unmanaged` commands. */
 export const vmUnmanagedCommand = defineCommandGroup(
   'unmanaged',
-  'Adopt or discard VMs that a node has, but that the cluster does not adopt automatically. Requires the admin role.',
+  'Adopt or discard VMs that a host has, but that the cluster does not adopt automatically. Requires the admin role.',
   [adoptCommand, discardCommand],
 );

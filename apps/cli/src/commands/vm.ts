@@ -52,7 +52,7 @@ const MIB = 2 ** 20;
 
 const listCommand: CommandFactory = (run) =>
   withPagingAndSearch(
-    'name, node, image, storage pool, network and IP address',
+    'name, host, image, storage pool, network and IP address',
     defineCommand('list', 'List VMs.', [
       'quorate vm list',
       'quorate vm list -o wide',
@@ -62,7 +62,7 @@ const listCommand: CommandFactory = (run) =>
       'quorate vm list --node n1 --watch',
     ]),
   )
-    .option('--node <node>', 'show only the VMs on this node')
+    .option('--node <node>', 'show only the VMs on this host')
     .addOption(new Option('--state <state>', 'show only the VMs in this state').choices(VmStateSchema.options))
     .addOption(new Option('--sort <field>', 'sort by this field instead of the name').choices(VmSortSchema.options))
     .option('--descending', 'reverse the order')
@@ -147,7 +147,7 @@ const cloneCommand: CommandFactory = (run) =>
         return runTask(session, {
           wait,
           request: (api, callOptions) => api.vms.clone.mutate(input, callOptions),
-          formatSuccess: ({ node }) => `Cloned VM ${name} to ${cloneName} on node ${node}.`,
+          formatSuccess: ({ node }) => `Cloned VM ${name} to ${cloneName} on host ${node}.`,
         });
       }),
     );

@@ -14,8 +14,8 @@ export const formatCreatedVm = (
   const diskBytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   const lines = [
     start
-      ? `VM ${name} is running on node ${node}. To open its console, run "quorate vm console ${name}".`
-      : `Created VM ${name} on node ${node}. The VM is stopped.`,
+      ? `VM ${name} is running on host ${node}. To open its console, run "quorate vm console ${name}".`
+      : `Created VM ${name} on host ${node}. The VM is stopped.`,
     `The VM has ${pluralize(vm.spec.cpus, 'vCPU')}, ${formatBytes(toBytes(vm.spec.memory))} of memory and ${formatBytes(diskBytes)} of disk space.`,
   ];
   if (ssh !== null || ((hasKeys || vm.spec.cloudInit !== undefined) && nics.length > 0))

@@ -16,7 +16,7 @@ export const formatExplanation = ({ name, node, nodes }: ExplainVmOutput): strin
     `${entry.node}: ${entry.verdict}${describeRank(entry)}`,
     ...entry.reasons.map((reason) => `  ${sanitizeLine(reason)}`),
   ]);
-  return `VM ${name} is on node ${node}.\n\n${lines.join('\n')}\n`;
+  return `VM ${name} is on host ${node}.\n\n${lines.join('\n')}\n`;
 };
 
 /** Formats the target and the method of each VM. The reasons follow the table, which would truncate them. */
@@ -53,7 +53,7 @@ export const formatRebalancePlan = (plan: PlanRebalanceOutput, display: DisplayO
   );
   const nodes = formatTable<PlanRebalanceOutput['nodes'][number]>(
     [
-      { title: 'NODE', cell: ({ node }) => node },
+      { title: 'HOST', cell: ({ node }) => node },
       { title: 'MEMORY BEFORE', cell: ({ beforePercent }) => `${beforePercent}%`, align: 'right' },
       { title: 'MEMORY AFTER', cell: ({ afterPercent }) => `${afterPercent}%`, align: 'right' },
     ],
@@ -84,9 +84,9 @@ export const formatNodeFailure = ({ nodes, vms }: NodeFailure): string => {
   const haVms = vms.filter(({ ha }) => ha);
   const restarted = haVms.filter(({ restartsOn }) => restartsOn !== null);
   const lines = [
-    `Nodes down: ${nodes.map(({ name }) => name).join(', ') || 'none'}`,
+    `Hosts down: ${nodes.map(({ name }) => name).join(', ') || 'none'}`,
     `VMs that would stop: ${vms.length}`,
-    `HA VMs that would restart on the remaining nodes: ${restarted.length} of ${haVms.length}`,
+    `HA VMs that would restart on the remaining hosts: ${restarted.length} of ${haVms.length}`,
     ...vms.map((vm) => sanitizeLine(`- ${vm.name} on ${vm.node} ${describe(vm)}`)),
   ];
   return `${lines.join('\n')}\n`;

@@ -20,7 +20,7 @@ export const formatImportPlan = (plan: VmImportPlan): string => {
   );
   const summary = formatKeyValues([
     ['Name', plan.name],
-    ['Node', plan.node],
+    ['Host', plan.node],
     ['Size', `${plan.cpus} vCPU, ${formatBytes(plan.memoryBytes)} memory`],
     ['Firmware', join([plan.firmware?.toUpperCase(), plan.secureBoot && 'Secure Boot', plan.tpm && 'TPM 2.0'])],
     ['CPU model', plan.cpuModel ?? null],

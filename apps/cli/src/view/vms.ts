@@ -82,7 +82,7 @@ export const formatVms = (
     [
       NAME_COLUMN,
       { title: 'STATE', cell: ({ status }) => formatStateWithActivity(status, display.now()) },
-      { title: 'NODE', cell: ({ status }) => status.node },
+      { title: 'HOST', cell: ({ status }) => status.node },
       { title: 'CPUS', cell: ({ spec }) => String(spec.cpus), align: 'right', extra: 2 },
       { title: 'MEMORY', cell: ({ spec }) => formatBytes(toBytes(spec.memory)), align: 'right' },
       {
@@ -188,7 +188,7 @@ const formatNicLine = (
 const formatStateLine = (status: VmStatus, nowMs: number): string => {
   const { state, since, detail, node } = status;
   if (status.isStale && state !== 'unknown')
-    return `${state} (${formatStaleness(status, nowMs)}; node ${node} is not responding${detail ? `; ${detail}` : ''})`;
+    return `${state} (${formatStaleness(status, nowMs)}; host ${node} is not responding${detail ? `; ${detail}` : ''})`;
   const duration = since ? ` for ${formatSeconds((nowMs - Date.parse(since)) / 1_000)}` : '';
   return `${state}${duration}${detail ? ` (${detail})` : ''}`;
 };
@@ -231,7 +231,7 @@ export const formatVm = (vm: Vm, nowMs: number): string => {
         `${status.failure.code}: ${status.failure.message} (${status.failure.kind} job ${status.failure.jobId})`,
     ],
     ['To fix', status.failure?.hint ?? null],
-    ['Node', `${status.node}${status.pid === null ? '' : ` (QEMU PID ${status.pid})`}`],
+    ['Host', `${status.node}${status.pid === null ? '' : ` (QEMU PID ${status.pid})`}`],
     ['Guest agent', ['running', 'stalled'].includes(status.state) ? formatGuestAgent(status) : null],
     ['SSH', status.ssh?.command ?? null],
     [
