@@ -136,7 +136,10 @@ export const createRenewer = (context: Context, deps: RenewerDeps) => {
 const explainTimeout = (error: unknown, { spec }: HeldClaim, signal: AbortSignal): unknown =>
   signal.aborted || !isTimeout(error)
     ? error
-    : new AppError('NO_QUORUM', { message: `no replica granted the HA lease for VM ${spec.name}`, cause: error });
+    : new AppError('NO_QUORUM', {
+        message: `the control plane did not allow this host to run the HA VM ${spec.name}`,
+        cause: error,
+      });
 
 /** Requests or renews one claim and extends its deadline. */
 const renew = async ({ callReplica, files }: Renewer, claim: HeldClaim, signal: AbortSignal): Promise<void> => {

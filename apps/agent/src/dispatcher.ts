@@ -42,8 +42,8 @@ export const createDispatcher = (context: Pick<AgentContext, 'clock' | 'logger' 
     const handler = handlers.get(name);
     if (handler === undefined)
       throw new AppError('NODE_UNSCHEDULABLE', {
-        message: `this node does not support the operation ${name}`,
-        hint: 'Upgrade Quorate on the affected node.',
+        message: `this host does not support the operation ${name}`,
+        hint: 'Upgrade Quorate on the affected host.',
         data: { isFinal: true },
       });
     try {
@@ -120,7 +120,7 @@ const createOperationRunner = ({ clock, signal }: Pick<AgentContext, 'clock' | '
               key,
               operation,
               new AppError('CANCELLED', {
-                message: 'the operation was canceled because no replica has polled it for a minute',
+                message: 'the operation was canceled because no control plane host has polled it for a minute',
               }),
             ),
           () => undefined,

@@ -50,7 +50,7 @@ export const requestEvacuation = async (dataDir: string, signal: AbortSignal): P
 };
 
 const toConnectionError = (cause: unknown): AppError =>
-  new AppError('NODE_UNREACHABLE', { message: 'the node agent does not respond, so no VM is migrated', cause });
+  new AppError('NODE_UNREACHABLE', { message: 'the agent does not respond, so no VM is migrated', cause });
 
 /** Resolves when no more VMs can leave, the cluster does not respond, or the time is up. Never throws. */
 const evacuate = async (deps: EvacuationDeps): Promise<void> => {

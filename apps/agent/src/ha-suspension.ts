@@ -76,7 +76,7 @@ export const startHaSuspension = async (context: Context, deps: Deps): Promise<R
   /** During a suspension, a guest must not run with a deadline, because losing quorum would then stop it. */
   const disarmNewProcess = async ({ id, name }: VmSpec, startSignal: AbortSignal): Promise<void> => {
     if (!isSuspended()) return;
-    const message = `HA is suspended, and no replica has confirmed that VM ${name} may run without a quorum`;
+    const message = `HA is suspended, and no control plane host has confirmed that VM ${name} may run without a quorum`;
     await sync(startSignal).catch((cause: unknown) => {
       throw startSignal.aborted ? cause : new AppError('NO_QUORUM', { message, cause });
     });
@@ -142,7 +142,7 @@ const createSync = async (context: Context, { agentId, claims, isDeviceArmed }: 
   };
   /** Returns true if the report showed the state that the order requires. */
   const apply = async (order: FencingOrder, report: FencingReport): Promise<boolean> => {
-    if (order.action === 'power-off') claims.killDisarmed('an administrator has confirmed that this node is off');
+    if (order.action === 'power-off') claims.killDisarmed('an administrator has confirmed that this host is off');
     if (order.action === 'disarm') {
       await storeSuspension({ id: order.suspensionId, roster: order.roster });
       const pinnedIds = new Set(order.pinnedIds);
@@ -158,7 +158,7 @@ const createSync = async (context: Context, { agentId, claims, isDeviceArmed }: 
   };
   const exchange = async (signal: AbortSignal): Promise<boolean> => {
     for (;;) {
-      if (context.isRemoved()) claims.killDisarmed('this node was removed from the cluster');
+      if (context.isRemoved()) claims.killDisarmed('this host was removed from the cluster');
       const report = await buildReport();
       const order = await callReplica(fencingSyncRequest, report, signal);
       token = order.token;

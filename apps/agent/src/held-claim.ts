@@ -113,7 +113,7 @@ export const getTimeLeftMs = (claim: HeldClaim, nowMs: number): number => {
 };
 
 export const leaseExpiredError = (): AppError =>
-  new AppError('JOB_LEASE_LOST', { message: 'the HA lease was not renewed in time' });
+  new AppError('JOB_LEASE_LOST', { message: 'the host could not reach the control plane in time' });
 
 /** Ceph confirms a process only while its claim cannot expire, and a grant from before a change does not undo it. */
 const chooseRule = ({ rule, arbiter }: HeldClaim, { arbitration }: Grant): ClaimFile['rule'] => {

@@ -23,7 +23,7 @@ export const startSeedService = async (context: Pick<AgentContext, 'dir' | 'hand
   await mkdir(scratch, { recursive: true, mode: 0o700 });
 
   const toSeedImage = (path: string, { format }: Pick<Volume, 'format'>) => {
-    if (img === null) throw new AppError('QEMU_MISSING', { message: 'qemu-img is not installed on this node' });
+    if (img === null) throw new AppError('QEMU_MISSING', { message: 'qemu-img is not installed on this host' });
     return { img, path, format, scratch };
   };
 

@@ -40,7 +40,7 @@ test.describe('activity', () => {
     await page.getByRole('main').getByLabel('Search').fill('nothing like it');
     await expect(page.getByText('No matching entries')).toBeVisible();
     await page.getByRole('button', { name: 'Clear' }).click();
-    await page.getByRole('radio', { name: 'Changes by users' }).check();
+    await page.getByRole('radio', { name: 'Changes by users' }).click();
     await page.getByLabel('Target').fill('mail');
     await expect(row(page, /./)).toHaveText([/Create the VM.*mail/]);
     await saveScreenshots(page, 'log-changes');

@@ -10,14 +10,22 @@ const TERMS =
 const COMMAND = /(run|with) "quorate [^"]+"(?! as root)/i;
 const VM_TABS = ['hardware', 'snapshots', 'backups', 'activity', 'placement'];
 
-const PATHS = ALL_PAGES.map(({ path }) => path).filter((path) => !path.startsWith('/control-plane'));
+/** A host's Configuration tab documents the keys of the configuration file, whose sections are named after the roles. */
+const PATHS = ALL_PAGES.map(({ path }) => path).filter((path) => !/^\/control-plane|tab=configuration/.test(path));
 
 /** Returns the lines of the page's text, tooltips and accessible names that break the rules. Code is exempt. */
 const findViolations = async (page: Page, path: string): Promise<string[]> => {
   await resetAndGoTo(page, path);
   await expect(page.getByRole('heading', { level: 1 })).toBeVisible();
   await expect(page.getByRole('heading', { level: 1, name: 'Account' })).toHaveCount(path === '/account' ? 1 : 0);
-  await expectLoaded(page);
+  // A panel can start to load after the previous one has appeared.
+  let size = 0;
+  await expect(async () => {
+    await expectLoaded(page);
+    const previous = size;
+    size = await page.locator('main *').count();
+    expect(size).toBe(previous);
+  }).toPass({ intervals: [300] });
   const lines = await page.evaluate(() => {
     const texts: string[] = [];
     for (const element of document.body.querySelectorAll('*:not(script, code, code *, pre, pre *, textarea)')) {
@@ -41,7 +49,9 @@ test.describe('the wording of the dashboard', () => {
 
   test('says host on a healthy cluster', async ({ page }) => {
     test.slow();
-    expect(await scan(page, [...PATHS, ...VM_TABS.map((tab) => `/vms?name=web1&tab=${tab}`)])).toEqual([]);
+    expect(
+      await scan(page, [...PATHS, '/events?type=cluster', ...VM_TABS.map((tab) => `/vms?name=web1&tab=${tab}`)]),
+    ).toEqual([]);
   });
 
   test('says host after a host with an HA VM has died', async ({ page, replica }) => {

@@ -116,7 +116,7 @@ const createOverlayDriver = (node: NodeState, { network, model, onDrift }: Drive
       if (failures.length > 0) return failures;
       if (active !== undefined && overlay !== null && nodeIndex !== null)
         return active.apply({ ...options, overlay, nodeIndex });
-      return taps.length === 0 ? [] : [{ message: 'the node has not received the network', taps }];
+      return taps.length === 0 ? [] : [{ message: 'the host has not received the network', taps }];
     },
     getOverlayNetwork: (): OverlayNetwork | undefined => active,
   };

@@ -125,7 +125,7 @@ const observeHost = async (host: Host, { isUnencrypted }: ServiceOptions) => {
     requireDriver: async () => {
       await detectAgain();
       const { mode, missing } = capabilities;
-      if (mode === 'user') throw new AppError('UNSUPPORTED', { message: `the node lacks ${missing.join(', ')}` });
+      if (mode === 'user') throw new AppError('UNSUPPORTED', { message: `the host lacks ${missing.join(', ')}` });
       return isUnencrypted ? ('unencrypted' as const) : mode;
     },
   };
@@ -146,7 +146,7 @@ const createService = async (host: Host, options: ServiceOptions) => {
 
   const requireReconciler = (): Reconciler => {
     if (reconciler !== null) return reconciler;
-    throw new AppError('CONFLICT', { message: "the network service has not received the node's settings" });
+    throw new AppError('CONFLICT', { message: "the network service has not received the host's settings" });
   };
   const listLanes = () => [...(reconciler?.lanes.values() ?? [])];
   const findModel = (vni: number) => listLanes().find(({ model }) => model.getOverlay()?.vni === vni)?.model;

@@ -43,8 +43,8 @@ export const createNetworkClient = (socketPath: string) => ({
 
 const toConnectionError = (cause: unknown): AppError =>
   new AppError('DAEMON_UNREACHABLE', {
-    message: "the node's network service does not respond",
-    hint: 'Run "systemctl status quorate-network" on the node.',
+    message: "the host's network service does not respond",
+    hint: 'Run "systemctl status quorate-network" on the host.',
     cause,
   });
 

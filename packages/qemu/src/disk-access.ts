@@ -211,8 +211,8 @@ const requireNativeAio = async (pool: string): Promise<void> => {
   // The margin covers VMs that start at the same time.
   if ((await read('aio-max-nr')) - (await read('aio-nr')) >= 16 * AIO_EVENTS_PER_VM) return;
   throw new AppError('POOL_UNSAFE_FOR_HA', {
-    message: `HA VMs in storage pool ${pool} require Linux AIO, but this node is too close to its limit fs.aio-max-nr`,
-    hint: 'Run "sysctl fs.aio-max-nr=1048576" on the node, and add that setting to /etc/sysctl.d.',
+    message: `HA VMs in storage pool ${pool} require Linux AIO, but this host is too close to its limit fs.aio-max-nr`,
+    hint: 'Run "sysctl fs.aio-max-nr=1048576" on the host, and add that setting to /etc/sysctl.d.',
   });
 };
 

@@ -30,7 +30,7 @@ const MIN_IO_THREAD_MAJOR = 10;
 export const findIoThreadFailure = ({ version }: Pick<Qemu, 'version'>): string | null =>
   Number.parseInt(version, 10) >= MIN_IO_THREAD_MAJOR
     ? null
-    : `live backups with an I/O thread require QEMU ${MIN_IO_THREAD_MAJOR}, and this node has QEMU ${version}`;
+    : `live backups with an I/O thread require QEMU ${MIN_IO_THREAD_MAJOR}, and this host has QEMU ${version}`;
 
 /**
  * With io_uring, these versions can leave a request unsubmitted, and then hang together with their guest. The fix is

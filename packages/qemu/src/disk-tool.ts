@@ -46,7 +46,7 @@ const createRunners = (searchPath: string) => {
       exec(program, args, { timeoutMs: SHORT_TIMEOUT_MS, env: { PATH: searchPath }, ...options, signal }),
     ).catch((cause: unknown) => {
       throw isAppError(cause, 'UNSUPPORTED')
-        ? new AppError('QEMU_MISSING', { message: `${program} is not installed on this node`, cause })
+        ? new AppError('QEMU_MISSING', { message: `${program} is not installed on this host`, cause })
         : cause;
     });
   const runQemuImg = async (args: readonly string[], options: ExecOptions): Promise<void> => {

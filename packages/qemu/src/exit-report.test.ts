@@ -6,8 +6,8 @@ import { FILES } from './arguments';
 import { explainExit, formatExitRecord, toExit } from './exit-report';
 
 it.each([
-  { result: 'signal', hasLeaseExpired: true, aliveAtBytes: 0, reason: /killed because the HA lease/ },
-  { result: 'signal', hasLeaseExpired: true, aliveAtBytes: null, reason: /probably because the HA lease/ },
+  { result: 'signal', hasLeaseExpired: true, aliveAtBytes: 0, reason: /killed because its host could not reach/ },
+  { result: 'signal', hasLeaseExpired: true, aliveAtBytes: null, reason: /probably because its host could not reach/ },
   { result: 'signal', hasLeaseExpired: false, aliveAtBytes: 0, reason: /check the kernel log/ },
   { result: 'oom-kill', hasLeaseExpired: false, aliveAtBytes: 0, reason: /out-of-memory killer/ },
   { result: 'oom-kill', hasLeaseExpired: true, aliveAtBytes: 0, reason: /killed by the kernel's out-of-memory/ },

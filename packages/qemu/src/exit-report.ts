@@ -14,7 +14,7 @@ import { FILES } from './arguments';
 /** The line that the HA watchdog writes to the log after it has killed QEMU. */
 export const WATCHDOG_KILL_MARKER = 'quorate-watchdog-kill';
 
-const LEASE_EXPIRED = 'QEMU was killed because the HA lease of the VM was not renewed in time.';
+const LEASE_EXPIRED = 'QEMU was killed because its host could not reach the control plane in time.';
 const RECORD_PREFIX = 'quorate-exit';
 const TAIL_BYTES = 4_096;
 const SHOWN_LINES = { errors: 6, warnings: 3 };
@@ -93,14 +93,14 @@ const findHostFault = ({ aliveAtBytes, hasLeaseExpired }: EndedRun, { exit, tail
   if (hasLeaseExpired && aliveAtBytes !== null && (exit === null || exit.status === 'KILL')) return LEASE_EXPIRED;
   // The process may have been killed long before its deadline, because the agent was not running.
   if (hasLeaseExpired && exit?.status === 'KILL')
-    return 'QEMU was killed by SIGKILL, probably because the HA lease of the VM was not renewed in time.';
+    return 'QEMU was killed by SIGKILL, probably because its host could not reach the control plane in time.';
   return null;
 };
 
 const describeOwnExit = async (dir: string, { aliveAtBytes }: EndedRun, { exit, tail }: ExitEvidence) => {
   // SIGKILL gives QEMU no chance to write anything.
   if (exit?.status === 'KILL')
-    return 'QEMU was killed by SIGKILL. If it was not killed manually, check the kernel log of the node for the out-of-memory killer.';
+    return 'QEMU was killed by SIGKILL. If it was not killed manually, check the kernel log of the host for the out-of-memory killer.';
 
   const output = formatOutput(
     aliveAtBytes === null ? tail.slice(-1).filter(isFatal) : await readLines(dir, aliveAtBytes),

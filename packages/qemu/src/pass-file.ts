@@ -114,7 +114,7 @@ export const passSockets = async (
     qmp.close();
     const getHandle = (): object => {
       const { _handle: handle } = socket as unknown as { _handle: object | null };
-      if (handle === null) throw new AppError('NODE_UNREACHABLE', { message: 'the other node closed the connection' });
+      if (handle === null) throw new AppError('NODE_UNREACHABLE', { message: 'the other host closed the connection' });
       return handle;
     };
     const connection = await sendWithHandle(monitorPath, { execute: 'getfd', arguments: { fdname } }, getHandle);

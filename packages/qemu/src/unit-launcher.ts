@@ -167,7 +167,7 @@ const createUnits = ({ searchPath, agentDir, signal: agentSignal }: Host) => {
       if (code !== 0)
         throw new AppError('NODE_UNSCHEDULABLE', {
           message: `systemd could not start ${name}: ${stderr.trim()}`,
-          hint: `Run "journalctl -u ${name}" on that node.`,
+          hint: `Run "journalctl -u ${name}" on that host.`,
         });
       const showResult = await request('systemctl', ['show', '--value', '--property=MainPID', name]);
       if (showResult.code !== 0)

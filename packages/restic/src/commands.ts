@@ -41,7 +41,7 @@ export const requireRestic = (searchPath: string): string => {
   const program = findRestic(searchPath);
   if (program !== undefined) return program;
   throw new AppError('RESTIC_MISSING', {
-    message: 'VM backups require restic, which is not installed on the node',
+    message: 'VM backups require restic, which is not installed on the host',
     data: { isFinal: true },
   });
 };

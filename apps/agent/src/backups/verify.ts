@@ -161,11 +161,11 @@ const readFirmware = async ({ reader }: BackupServer, { files, spec }: Input & P
 export const requireResources = ({ qemu }: BackupContext, { memoryBytes }: Pick<VmSpec, 'memoryBytes'>): Qemu => {
   if (qemu === null)
     throw new AppError('QEMU_MISSING', {
-      message: 'cannot run the boot test because QEMU is not installed on this node',
+      message: 'cannot run the boot test because QEMU is not installed on this host',
     });
   if (freemem() < memoryBytes)
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `the boot test requires ${formatBytes(memoryBytes)} of memory, but this node has only ${formatBytes(freemem())} free`,
+      message: `the boot test requires ${formatBytes(memoryBytes)} of memory, but this host has only ${formatBytes(freemem())} free`,
     });
   return qemu;
 };

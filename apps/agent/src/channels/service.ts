@@ -32,7 +32,7 @@ export const createChannelService = (
     servers.create(id, (_request, caller) => dispatch({ name: stream, input }, caller)),
   );
   serve(channelStreams.client, async ({ id }) =>
-    clients.create(id, () => Promise.reject(new AppError('FORBIDDEN', { message: 'this node serves no stream' }))),
+    clients.create(id, () => Promise.reject(new AppError('FORBIDDEN', { message: 'this host serves no stream' }))),
   );
   handle(channelCalls.listen, ({ id, key }) => {
     const { attach, closed } = servers.require(id);
@@ -54,7 +54,7 @@ export const createChannelService = (
   const connect = async (id: string, signal: AbortSignal): Promise<Duplex> => {
     const stream = await clients.require(id).wire.request({ name: 'open', input: null }, { signal });
     if (stream instanceof Duplex) return stream;
-    throw new AppError('INTERNAL', { message: 'the other node did not return a stream' });
+    throw new AppError('INTERNAL', { message: 'the other host did not return a stream' });
   };
   return { connect, listen };
 };
@@ -72,7 +72,7 @@ const connectWithKey = async (address: TransferAddress, key: string, signal: Abo
 };
 
 const toConnectionError = (cause?: unknown): AppError =>
-  new AppError('NODE_UNREACHABLE', { message: 'the connection to the other node was closed', cause });
+  new AppError('NODE_UNREACHABLE', { message: 'the connection to the other host was closed', cause });
 
 /** Tracks this node's server ends or client ends by channel ID. `create` returns the stream for the replica. */
 const createChannelEnds = ({ isInitiator }: { readonly isInitiator: boolean }) => {

@@ -27,7 +27,7 @@ export const listenOnTransferPort = async (
 ): Promise<TransferAddress> => {
   const host = getHost();
   if (ports === '') throw peerUnreachableError('node.transfer_ports is empty');
-  if (host === undefined) throw peerUnreachableError('the node does not know its address; set node.transfer_address');
+  if (host === undefined) throw peerUnreachableError('the host does not know its address; set node.transfer_address');
   const sockets = new Set<Socket>();
   const close = (): void => {
     server.close();
@@ -77,7 +77,7 @@ export const waitForPeer = async (
     const { code, message } = error as NodeJS.ErrnoException;
     const reason = timeout.aborted ? 'timed out' : (code ?? message);
     const isLoopback = address.host.startsWith('127.') || address.host === '::1';
-    const remedy = isLoopback ? '; set node.transfer_address on the listening node' : '';
+    const remedy = isLoopback ? '; set node.transfer_address on the listening host' : '';
     throw peerUnreachableError(`failed to connect to ${formatAddress(address)} (${reason})${remedy}`);
   } finally {
     socket.off('end', onEnd);

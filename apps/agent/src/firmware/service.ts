@@ -63,7 +63,7 @@ export const startFirmwareService = async (
   await rm(scratch, { recursive: true, force: true });
   await mkdir(scratch, { recursive: true, mode: 0o700 });
   const getTools = () => {
-    if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'qemu-img is not installed on this node' });
+    if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'qemu-img is not installed on this host' });
     return { img: qemu.img, scratch, signal };
   };
   const deps = { ...services, searchPath, getTools };

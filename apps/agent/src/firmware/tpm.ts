@@ -82,7 +82,7 @@ export const createTpms = (deps: FirmwareDeps) => {
       // In a directory pool, a write by another node after this check cancels the replacement.
       if (isDeepStrictEqual(await read(volume), before)) return;
       throw new AppError('VM_BUSY', {
-        message: `another node changed the TPM state in volume ${volume.name} while this node was saving it`,
+        message: `another host changed the TPM state in volume ${volume.name} while this host was saving it`,
         data: { isFinal: false },
       });
     });

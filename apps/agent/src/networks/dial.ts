@@ -45,7 +45,7 @@ export const createGuestDialer =
   (deps: DialDeps) =>
   async ({ vmId, port }: { readonly vmId: string; readonly port: number }, signal: AbortSignal): Promise<Duplex> => {
     const vm = deps.listRunningVms().find(({ spec }) => spec.id === vmId);
-    if (vm === undefined) throw new AppError('VM_STATE', { message: 'the VM is not running on this node' });
+    if (vm === undefined) throw new AppError('VM_STATE', { message: 'the VM is not running on this host' });
     const { name } = vm.spec;
     const nics = listSlottedNics(vm.spec).filter(({ isDetaching }) => !isDetaching);
     const nic =

@@ -30,8 +30,8 @@ export const requireFreePort = async (
   // requests.
   if (!ranges.some(([first = 0, last = first]) => hostPort >= first && hostPort <= last))
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `this node does not allow forwarding port ${hostPort} (allowed ports: ${ports || 'none'})`,
-      hint: 'Choose an allowed port, or change node.forward_ports on the affected node.',
+      message: `this host does not allow forwarding port ${hostPort} (allowed ports: ${ports || 'none'})`,
+      hint: 'Choose an allowed port, or change node.forward_ports on the affected host.',
     });
   const probe =
     protocol === 'tcp'
@@ -45,7 +45,7 @@ export const requireFreePort = async (
         ? 'the port is in use by another process'
         : `cannot listen on ${address}`;
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `cannot forward port ${hostPort}/${protocol} on this node: ${reason}`,
+      message: `cannot forward port ${hostPort}/${protocol} on this host: ${reason}`,
       hint: 'Choose another port.',
       cause,
     });

@@ -142,7 +142,7 @@ const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) =
     if (nic.network.type === 'bridge') return { ...port, securityGroups, antiSpoofing };
     if (sync.state.getOverlay(network) && sync.state.findMember(network, { vm: spec.name, mac })) return port;
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `this node has not received the configuration of network ${nic.network.name} for VM ${spec.name}`,
+      message: `this host has not received the configuration of network ${nic.network.name} for VM ${spec.name}`,
       hint: 'Check that the cluster has quorum, then retry.',
     });
   };
@@ -196,8 +196,8 @@ const createPortOperations = ({ clock, nicFiles, taps, sync }: AttachmentDeps) =
 const requireNoSecurityGroup = (sync: ServiceSync, { spec }: Vm, { mac, network }: VmNic): void => {
   if (sync.state.hasSecurityGroup(network.name, { vm: spec.name, mac }))
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `this node cannot enforce the security groups of VM ${spec.name}, because it uses restricted user networking`,
-      hint: 'Run the VM on a node with overlay networks. "quorated doctor" shows what this node lacks.',
+      message: `this host cannot enforce the security groups of VM ${spec.name}, because it uses restricted user networking`,
+      hint: 'Run the VM on a host with overlay networks. "quorated doctor" shows what this host lacks.',
     });
 };
 

@@ -45,7 +45,7 @@ const SKIP_REFRESH_MS = 10_000;
 
 /** What an operator must do about a service that does not respond. */
 export const SERVICE_HINT =
-  'Run "sudo quorated node enable" on the node to install and start the service, and check "systemctl status quorate-network".';
+  'Run "sudo quorated node enable" on the host to install and start the service, and check "systemctl status quorate-network".';
 
 /** Loads the stored states, accepts updates from the replicas, and sends every change to the service. */
 export const startServiceSync = async (context: SyncContext, options: SyncOptions) => {
@@ -214,7 +214,7 @@ const createSender = (context: SyncContext, { copies, service, config, socketPat
 const toConnectError = (reason: string | undefined): AppError =>
   new AppError('NODE_UNSCHEDULABLE', {
     message: `failed to connect the VM to its network: ${reason}`,
-    hint: 'Run "journalctl -u quorate-network" on the node for details.',
+    hint: 'Run "journalctl -u quorate-network" on the host for details.',
   });
 
 const monitorService = ({ clock, signal }: SyncContext, socketPath: string | null) => {
@@ -222,8 +222,8 @@ const monitorService = ({ clock, signal }: SyncContext, socketPath: string | nul
   const requireClient = (): NetworkClient => {
     if (socketPath !== null) return createNetworkClient(socketPath);
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: 'this node has no network service, which overlay networks, security groups and anti-spoofing require',
-      hint: 'Choose another node, or run "quorated network-service" on this node and set node.network.service_dir.',
+      message: 'this host has no network service, which overlay networks, security groups and anti-spoofing require',
+      hint: 'Choose another host, or run "quorated network-service" on this host and set node.network.service_dir.',
     });
   };
   const call: NetworkClient['call'] = async (name, input, callSignal) => requireClient().call(name, input, callSignal);
@@ -248,7 +248,7 @@ const monitorService = ({ clock, signal }: SyncContext, socketPath: string | nul
       if (current !== null && current.mode !== 'user') return;
       const problem = current === null ? 'is not running' : `cannot work without ${current.missing.join(', ')}`;
       throw new AppError('NODE_UNSCHEDULABLE', {
-        message: `the node's network service ${problem}`,
+        message: `the host's network service ${problem}`,
         hint: SERVICE_HINT,
       });
     },

@@ -244,7 +244,7 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
 
   it('does not start a VM whose rules it cannot enforce', async () => {
     const connect = (nic: VmNic) => agent.networks.connect({ ...DB, id: randomUUID(), nics: [nic] }, TCG, signal);
-    await expect(connect({ ...ON_BRIDGE, antiSpoofing: true })).rejects.toThrow('this node has no network service');
+    await expect(connect({ ...ON_BRIDGE, antiSpoofing: true })).rejects.toThrow('this host has no network service');
     const nic = { network: NAT, mac: '52:54:00:00:00:14', address: '10.92.0.4', forwards: [] };
     const put: StateEntry[] = [
       { type: 'group', id: 'closed', inbound: [], outbound: null, selector: 'a' },
@@ -258,7 +258,7 @@ describe.skipIf(installedQemu === null || !existsSync(IMAGE))('guest networking'
 
   it('reports which port cannot be forwarded', async () => {
     await expect(agent.networks.connect({ ...WEB, id: randomUUID() }, TCG, signal)).rejects.toThrow(
-      'cannot forward port 18081/tcp on this node',
+      'cannot forward port 18081/tcp on this host',
     );
     const nics = WEB.nics.map((nic) => ({
       ...nic,

@@ -82,8 +82,8 @@ export const createNetworkToolRunner =
       (cause: unknown) => {
         if (!isAppError(cause, 'UNSUPPORTED')) throw cause;
         throw new AppError('NODE_UNSCHEDULABLE', {
-          message: `VM networks require the "${tool}" command, which is not installed on this node`,
-          hint: 'Run "apt install iproute2" on the affected node.',
+          message: `VM networks require the "${tool}" command, which is not installed on this host`,
+          hint: 'Run "apt install iproute2" on the affected host.',
           cause,
         });
       },
@@ -91,7 +91,7 @@ export const createNetworkToolRunner =
     if (code === 0) return stdout;
     const [action, hint] = FAILURES[tool];
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `failed to ${action} on this node: ${stderr.trim().split('\n')[0]}`,
+      message: `failed to ${action} on this host: ${stderr.trim().split('\n')[0]}`,
       hint,
     });
   };
@@ -204,17 +204,17 @@ const requireBridge = (tap: Tap, links: readonly Link[]): Link => {
   const reject = (problem: string, fix: string): never => {
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `bridge ${name} ${problem}`,
-      hint: `${fix} on the affected node, or migrate the VM to another node.`,
+      hint: `${fix} on the affected host, or migrate the VM to another host.`,
     });
   };
-  if (bridge === undefined) return reject('does not exist on this node', 'Create the bridge');
+  if (bridge === undefined) return reject('does not exist on this host', 'Create the bridge');
   // Such a bridge accepts VLAN settings for its ports, but ignores them.
   if (vlan !== undefined && !isVlanAware(bridge))
-    reject(`on this node is not VLAN-aware, so it cannot provide VLAN ${vlan}`, 'Enable vlan_filtering for the bridge');
+    reject(`on this host is not VLAN-aware, so it cannot provide VLAN ${vlan}`, 'Enable vlan_filtering for the bridge');
   const usableMtu = getUsableMtu(bridge, links);
   if (usableMtu < mtu)
     reject(
-      `on this node has an MTU of ${usableMtu}, but the network requires ${mtu}`,
+      `on this host has an MTU of ${usableMtu}, but the network requires ${mtu}`,
       `Lower the network's MTU with "quorate network set", raise the MTU of the bridge and its ports`,
     );
   return bridge;

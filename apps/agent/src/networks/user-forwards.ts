@@ -19,7 +19,7 @@ export const createUserForwards = (qmp: Qmp, { slot, address }: SlottedNic, list
       const output = await run(`hostfwd_add ${stackId} ${formatForwardRule(forward, listenAddress, address)}`);
       if (output !== '')
         throw new AppError('NODE_UNSCHEDULABLE', {
-          message: `cannot forward port ${forward.hostPort}/${forward.protocol} on this node: ${output}`,
+          message: `cannot forward port ${forward.hostPort}/${forward.protocol} on this host: ${output}`,
         });
     },
     /** Closes the port if it is open. Established connections continue. */

@@ -13,7 +13,7 @@ const LOST_MOUNT_CODES = ['EIO', 'ESTALE', 'ENOTCONN', 'ETIMEDOUT', 'EHOSTDOWN']
 const lostPoolError = (pool: string, reason: string): AppError =>
   new AppError('POOL_UNUSABLE', {
     message: `the file system of storage pool ${pool} ${reason}`,
-    hint: 'Check the file server and the network between the server and the node. The pool becomes usable automatically when its file system responds.',
+    hint: 'Check the file server and the network between the server and the host. The pool becomes usable automatically when its file system responds.',
   });
 
 /** Returns the pool's directory, in which file operations throw `POOL_UNUSABLE` from now on if it hangs. */

@@ -77,7 +77,7 @@ export const readGuestReserveBytes = async (directories: Directories): Promise<n
 export const etcdSpaceError = (pool: string): AppError =>
   new AppError('POOL_FULL', {
     message: `storage pool ${pool} is full, because its remaining space is reserved for etcd and for running VMs`,
-    hint: 'Free up space on the file system of the data directory, or use another node or storage pool.',
+    hint: 'Free up space on the file system of the data directory, or use another host or storage pool.',
   });
 
 /** Implements `PoolDriver.limitWrites`. A reservation is not enough, because guests write in the meantime. */

@@ -90,8 +90,8 @@ const formatExportHint = (dir: string, mount: Mount): string => {
   const subdirectory = relative(mount.mountPoint, dir);
   const serverDir = subdirectory.startsWith('..') ? exported : join(exported, subdirectory);
   return [
-    `On the NFS server, put "${exported} NODES(${NFS_EXPORT_OPTIONS})" in /etc/exports, with the nodes' subnet as NODES.`,
+    `On the NFS server, put "${exported} NODES(${NFS_EXPORT_OPTIONS})" in /etc/exports, with the hosts' subnet as NODES.`,
     `Then run "chown ${NFS_OWNER_ID}:${NFS_OWNER_ID} ${serverDir} && exportfs -ra" there.`,
-    `On each node, unmount the export and run "${formatMountCommand(mount)}".`,
+    `On each host, unmount the export and run "${formatMountCommand(mount)}".`,
   ].join(' ');
 };

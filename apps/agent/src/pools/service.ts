@@ -219,8 +219,8 @@ const registerPoolCalls = (
     for (const name of (await driver.names()).filter((entry) => entry.startsWith(probeFilePrefix(probeId)))) {
       if ((await driver.describe(name))?.format !== 'qcow2')
         throw new AppError('POOL_UNUSABLE', {
-          message: `this node cannot read files that another node wrote to storage pool ${pool.name}`,
-          hint: 'Run Quorate with the same user ID (UID) on all nodes that share the pool.',
+          message: `this host cannot read files that another host wrote to storage pool ${pool.name}`,
+          hint: 'Run Quorate with the same user ID (UID) on all hosts that share the pool.',
         });
       probeFiles.push({
         part: Number(name.slice(probeFilePrefix(probeId).length)),

@@ -96,7 +96,7 @@ export const dialTarget = async (
 const createEnd = (vm: ManagedVm, end: End): DirectMigration => {
   const peerLost = new AbortController();
   const signal = AbortSignal.any([end.signal, peerLost.signal]);
-  const message = 'the connection between the nodes was lost during the migration';
+  const message = 'the connection between the hosts was lost during the migration';
   let monitor: Promise<Qmp> | undefined;
   return {
     signal,

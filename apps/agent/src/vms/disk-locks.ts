@@ -38,7 +38,7 @@ export const waitForDiskLocks = async (
     const pool = volume.pool.name;
     const timer = setTimeout(() => {
       logger.info({ vm: spec.name, pool, volume: volume.name }, 'waiting for the lock on a disk');
-      const message = `waiting for storage pool ${pool} to release the disk lock; an NFS server keeps a failed node's locks for its lease time (90 s by default)`;
+      const message = `waiting for storage pool ${pool} to release the disk lock; an NFS server keeps a failed host's locks for some time (90 s by default)`;
       progress?.({ percent: null, message });
     }, REPORT_AFTER_MS);
     try {

@@ -102,8 +102,8 @@ const markStalledPools = ({ activeRun, context, record }: ManagedVm): void => {
     if (!activeRun.stall?.slots.includes(slot) && !context.poolWatch?.track(pool).lost.aborted) continue;
     context.poolWatch?.markLost(pool.name, () => {
       if ((context.listLinkFaults?.() ?? []).filter(({ network }) => network === 'storage').length < 2) return null;
-      const message = `cannot use storage pool ${pool.name}: this node's storage link is faulty`;
-      return new AppError('POOL_UNUSABLE', { message, hint: "Check the node's cable and its port on the switch." });
+      const message = `cannot use storage pool ${pool.name}: this host's storage link is faulty`;
+      return new AppError('POOL_UNUSABLE', { message, hint: "Check the host's cable and its port on the switch." });
     });
   }
 };
@@ -111,7 +111,7 @@ const markStalledPools = ({ activeRun, context, record }: ManagedVm): void => {
 /** Kills the process and releases its claim, after which the replicas restart the VM as after a crash. */
 const powerOff = async (vm: ManagedVm, activeRun: ActiveRun, pool: string): Promise<void> => {
   vm.context.logger.warn({ vm: vm.record.spec.name, pool }, 'lost the storage pool of an HA VM; powering off the VM');
-  const reason = `was powered off for a failover, because its node lost storage pool ${pool}`;
+  const reason = `was powered off for a failover, because its host lost storage pool ${pool}`;
   vm.interrupt(reason);
   // A killed process may be unable to exit until the storage returns. Its guest no longer runs.
   await vm

@@ -403,7 +403,7 @@ export class ManagedVm {
    */
   async recordExit(observed: ObservedState): Promise<void> {
     if (existsSync(join(this.dir, FILES.hostShutdownMarker)))
-      return this.setState({ state: 'stopped', detail: 'the VM was stopped because its node shut down' });
+      return this.setState({ state: 'stopped', detail: 'the VM was stopped because its host shut down' });
     const { run, shutdown } = this.record;
     const isRequested = shutdown && this.context.clock.now() - shutdown.requestedAtMs < SHUTDOWN_RESPONSE_MS;
     if (!isRequested || observed.state !== 'powered-off') return this.setState(observed, { run: null });

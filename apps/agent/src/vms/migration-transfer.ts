@@ -51,7 +51,7 @@ export const registerTransferCalls = (
   const requireDirect = (input: Pick<StepInput, 'attempt' | 'id'>): DirectMigration => {
     const direct = directMigrations.get(findAttempt(input).signal);
     if (direct !== undefined) return direct;
-    throw new AppError('NODE_UNREACHABLE', { message: 'the node agent was restarted during the migration' });
+    throw new AppError('NODE_UNREACHABLE', { message: 'the agent was restarted during the migration' });
   };
   /** Runs one step under the VM's lock. The step is aborted when the migration's outcome is decided. */
   const runStep = <T>(input: StepInput, call: CallContext, work: (step: Step) => Promise<T>) =>

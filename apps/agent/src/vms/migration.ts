@@ -71,7 +71,7 @@ export const registerMigrationCalls = (
   handle(migrationCalls.expect, (input, call) =>
     change(input, call.signal, async (vm) => {
       if (vm.activeRun !== null)
-        vm.throwInvalidState('a QEMU process for this VM is already running on the target node');
+        vm.throwInvalidState('a QEMU process for this VM is already running on the target host');
       await setMigrationMark(vm, { ...input.mark, isRunning: false, isPaused: false }, { spec: input.spec, run: null });
       return {};
     }),

@@ -50,7 +50,7 @@ const DISK_RETRY_WAIT_MS = 1_000;
  * @throws AppError `QEMU_MISSING` if QEMU is not installed.
  */
 export const requireQemu = ({ qemu }: VmContext): Qemu => {
-  if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'QEMU is not installed on this node' });
+  if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'QEMU is not installed on this host' });
   return qemu;
 };
 
@@ -92,7 +92,7 @@ export const launch = async (
   const { system, accel, version } = selectEmulator(requireQemu(context), spec);
   if (spec.ha && context.claims === undefined)
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `this node cannot hold the HA lease that VM ${spec.name} requires`,
+      message: `this host cannot provide the self-fencing that VM ${spec.name} requires`,
     });
   const bootIso = isIncoming ? vm.record.migration?.bootIso : options.bootIso;
   const network = getRequiredNetworkAccess(context, spec);

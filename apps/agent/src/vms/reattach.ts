@@ -33,7 +33,7 @@ export const reattach = async (vm: ManagedVm): Promise<void> => {
     // The record stays unchanged, in case the power fails again before the restart.
     if (isAwaitingRestart(vm)) vm.setTransientState(isSameBoot ? null : 'starting');
     else if (crash !== null) await vm.recordExit(crash);
-    else await vm.setState({ state: 'stopped', detail: 'the VM stopped because its node went down' }, { run: null });
+    else await vm.setState({ state: 'stopped', detail: 'the VM stopped because its host went down' }, { run: null });
     return;
   }
   vm.setTransientState('unresponsive');

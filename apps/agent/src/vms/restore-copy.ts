@@ -90,7 +90,7 @@ export const createRestoreCopies = (vms: ReadonlyMap<string, ManagedVm>) => {
     copy: async (target: Target, serve: Serve, signal: AbortSignal): Promise<void> => {
       const vm = findRestoring(target);
       if (vm === undefined || vm.restore.isCopying)
-        throw new AppError('VM_BUSY', { message: 'the restore has ended, or another replica is copying the disks' });
+        throw new AppError('VM_BUSY', { message: 'the restore has ended, or another host is copying the disks' });
       const { spec } = vm.record;
       vm.restore.isCopying = true;
       try {
@@ -125,7 +125,7 @@ const guardFlush = async (vm: ManagedVm, { volume }: SlottedDisk, flush: () => P
       await vm.trySave({ failedRestoreId: spec.restore?.id });
     }
   }
-  const message = "the node's storage reported an I/O error, and may have lost copied data";
+  const message = "the host's storage reported an I/O error, and may have lost copied data";
   vm.restore.update(spec, { state: 'failed', detail: message });
   throw new AppError('POOL_UNUSABLE', { message });
 };

@@ -60,7 +60,7 @@ export const waitForRestoreSource = async ({ context, restore }: StartingVm, spe
   const deadlineMs = context.clock.monotonic() + SOURCE_TIMEOUT_MS;
   while (restore.servedId !== spec.restore?.id) {
     if (context.clock.monotonic() > deadlineMs) {
-      const reason = restore.getReport(spec)?.detail ?? 'no replica has provided access to the repository';
+      const reason = restore.getReport(spec)?.detail ?? 'no control plane host has provided access to the repository';
       throw new AppError('TIMEOUT', {
         message: `VM ${spec.name} is still being restored, and its backup is unavailable: ${reason}`,
         hint: 'Check the backup repository with "quorate backup repository list".',

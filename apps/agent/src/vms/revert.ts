@@ -169,7 +169,7 @@ const requireStartable = async (context: VmContext, spec: VmSpec, signal: AbortS
   if (kvmProblem !== null)
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `cannot revert VM ${spec.name}, because KVM is not available: ${kvmProblem}`,
-      hint: 'Repair KVM on the node, or set node.accel to tcg.',
+      hint: 'Repair KVM on the host, or set node.accel to tcg.',
     });
   for (const device of DEVICES) await device.requireSupport?.(context, spec, signal);
 };

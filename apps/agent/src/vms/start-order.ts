@@ -140,7 +140,7 @@ const tryRestart = async (vm: ManagedVm, isLast: boolean, signal: AbortSignal): 
     await showWait(vm, { state: 'starting', detail: RESTART_NEEDS_BACKUP });
     return false;
   }
-  const cause = shutdown?.isComplete === true ? 'the cluster shutdown' : 'its node rebooted';
+  const cause = shutdown?.isComplete === true ? 'the cluster shutdown' : 'its host rebooted';
   try {
     await launch(vm, spec, { signal });
     await vm.trySave({ detail: `the VM was restarted after ${cause}`, needsReport: true });

@@ -33,7 +33,7 @@ export const createVmTable = (
   settle: (vm: ManagedVm, signal: AbortSignal) => Promise<void>,
 ) => {
   const notFoundError = (id: string): AppError =>
-    new AppError('NOT_FOUND', { message: `VM ${id} does not exist on this node` });
+    new AppError('NOT_FOUND', { message: `VM ${id} does not exist on this host` });
   const find = (id: string): ManagedVm | undefined => (vms.get(id)?.isStored === true ? vms.get(id) : undefined);
   const get = (id: string): ManagedVm => {
     const vm = find(id);

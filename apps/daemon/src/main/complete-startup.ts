@@ -69,7 +69,7 @@ export const completeStartup = async (deps: ServeDeps): Promise<void> => {
     context.events.record({
       type: 'cluster.created',
       subject: context.ca().clusterId,
-      detail: `Created by replica ${context.self().name}`,
+      detail: `Created on ${context.self().name}`,
     });
   await resolveClusterKey(
     context,

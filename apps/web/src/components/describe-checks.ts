@@ -18,10 +18,10 @@ export const JOIN_CHECK_TITLES = {
   'free-space': 'Free disk space',
   'local-data': 'Existing data on the host',
   'listen-peer': 'Peer port',
-  'listen-replica': 'Replica port',
+  'listen-replica': 'Cluster port',
   'dial-peer': 'Connection from host to cluster',
   'dial-back-peer': 'Connection from cluster to peer port',
-  'dial-back-replica': 'Connection from cluster to replica port',
+  'dial-back-replica': 'Connection from the cluster to this host',
   queue: 'Join queue',
 } as const satisfies Record<CheckId, string>;
 

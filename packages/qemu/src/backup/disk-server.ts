@@ -39,7 +39,7 @@ const runDiskServer = async <T>(
   use: (disk: NbdClient, socketPath: string) => Promise<T>,
 ): Promise<T> => {
   const [qemuNbd, setpriv] = await Promise.all(['qemu-nbd', 'setpriv'].map((name) => findProgram(name, searchPath)));
-  if (!qemuNbd) throw new AppError('QEMU_MISSING', { message: 'qemu-nbd is not installed on this node' });
+  if (!qemuNbd) throw new AppError('QEMU_MISSING', { message: 'qemu-nbd is not installed on this host' });
   const [program = '', ...args] = [
     // qemu-nbd exits when its client disconnects, but the agent could die before it has connected.
     ...(setpriv ? [setpriv, '--pdeathsig=KILL', '--'] : []),

@@ -107,7 +107,7 @@ export const requireUefiFirmware = (installed: readonly UefiFirmware[], request:
   const { arch, secureBoot, storeBytes } = request;
   const hasOtherSize = findUefiFirmware(installed, { arch, secureBoot }) !== undefined;
   throw new AppError('QEMU_MISSING', {
-    message: `this node has no UEFI firmware for ${arch}${secureBoot ? ' with Secure Boot' : ''}${hasOtherSize ? ` that fits the VM's variable store of ${storeBytes} bytes` : ''}`,
-    hint: `Run "sudo apt-get install --no-install-recommends ${ARCHITECTURES[arch].debianPackage}" on that node.`,
+    message: `this host has no UEFI firmware for ${arch}${secureBoot ? ' with Secure Boot' : ''}${hasOtherSize ? ` that fits the VM's variable store of ${storeBytes} bytes` : ''}`,
+    hint: `Run "sudo apt-get install --no-install-recommends ${ARCHITECTURES[arch].debianPackage}" on that host.`,
   });
 };

@@ -36,7 +36,7 @@ const NEWEST_STATE_VERSION = 2;
 const ENCRYPTED_FLAGS = 0b11;
 
 const UNTESTED_TPM_NOTE =
-  "The TPM state is imported, but could not be tested, because this node's swtpm did not start or did not respond. Keep the source until the VM has started.";
+  "The TPM state is imported, but could not be tested, because this host's swtpm did not start or did not respond. Keep the source until the VM has started.";
 
 const withoutVariables = (reason: string): ImportedFirmware => ({
   content: null,
@@ -79,7 +79,7 @@ const convertTpmState = async (raw: Buffer, { canLoadTpmState }: ImportRequest):
   // A test that cannot run says nothing about the state, and must not discard an upload that may have taken hours.
   const canLoad = await canLoadTpmState?.(state.subarray(0, length)).catch(() => null);
   if (canLoad === false)
-    return withoutTpmState("this node's swtpm cannot load it. The state is corrupt, or a newer swtpm has written it");
+    return withoutTpmState("this host's swtpm cannot load it. The state is corrupt, or a newer swtpm has written it");
   const content = encodeTpmArchive(newTpmArchive(state.toString('base64', 0, length)));
   return { content, note: canLoad === null ? UNTESTED_TPM_NOTE : null };
 };

@@ -62,8 +62,8 @@ export const requireSwtpm = (searchPath: string): string => {
   const program = findSwtpm(searchPath);
   if (program !== undefined) return program;
   throw new AppError('QEMU_MISSING', {
-    message: 'this node cannot provide a TPM because swtpm is not installed',
-    hint: 'Run "sudo apt-get install --no-install-recommends swtpm" on that node.',
+    message: 'this host cannot provide a TPM because swtpm is not installed',
+    hint: 'Run "sudo apt-get install --no-install-recommends swtpm" on that host.',
   });
 };
 

@@ -111,7 +111,7 @@ export const copyUefiVariables = (source: Buffer, template: Buffer): Buffer => {
   let offset = header.start + STORE_HEADER.bytes;
   store.fill(ERASED, offset, header.end);
   for (const record of records) {
-    if (offset + record.length > header.end) throw invalidStore("does not fit into the store of this node's firmware");
+    if (offset + record.length > header.end) throw invalidStore("does not fit into the store of this host's firmware");
     record.copy(store, offset);
     offset = Math.ceil((offset + record.length) / 4) * 4;
   }

@@ -18,7 +18,7 @@ type BuildOptions = { readonly launcher: Launcher; readonly searchPath: string; 
 const LIBRARY_DIRS = ['lib', 'lib64', `lib/${HOST_ARCHITECTURE}-linux-gnu`];
 const BUILD_TIMEOUT_MS = 1_200_000;
 const MAX_LOG_CHARS = 600;
-const INSTALL_HINT = 'Run "sudo apt-get install --no-install-recommends libguestfs0" on that node.';
+const INSTALL_HINT = 'Run "sudo apt-get install --no-install-recommends libguestfs0" on that host.';
 
 /** Looks for libguestfs next to each directory of `searchPath`, such as in /usr/lib for /usr/bin. */
 export const findAppliance = (searchPath: string): ApplianceSource | null => {
@@ -42,7 +42,7 @@ export const prepareAppliance = async ({ launcher, searchPath, cacheDir }: Build
   const source = findAppliance(searchPath);
   if (source === null)
     throw new AppError('LIBGUESTFS_MISSING', {
-      message: 'libguestfs is not installed on the node',
+      message: 'libguestfs is not installed on the host',
       hint: INSTALL_HINT,
     });
   if (source.kind === 'fixed') return source.dir;
@@ -72,7 +72,7 @@ export const prepareAppliance = async ({ launcher, searchPath, cacheDir }: Build
   if (existsSync(join(workDir, 'done'))) return outputDir;
   const log = (await readFile(logPath, 'utf8')).trim().slice(0, MAX_LOG_CHARS);
   throw new AppError('LIBGUESTFS_MISSING', {
-    message: `supermin failed to build the libguestfs appliance on the node: ${log || 'it did not finish'}`,
-    hint: 'The node needs 1 GiB of free disk space and a kernel package, such as linux-image-amd64.',
+    message: `supermin failed to build the libguestfs appliance on the host: ${log || 'it did not finish'}`,
+    hint: 'The host needs 1 GiB of free disk space and a kernel package, such as linux-image-amd64.',
   });
 };

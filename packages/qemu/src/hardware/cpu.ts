@@ -66,8 +66,8 @@ export const requireCpuFeatures = async (qmp: Qmp, vm: SomeVmSettings): Promise<
     .filter((feature) => listFeatures(cpuModel).includes(feature.replace(/[.-]/g, '_')));
   if (missing.length > 0)
     throw new AppError('NODE_UNSCHEDULABLE', {
-      message: `this node lacks these features of the CPU model ${cpuModel}: ${missing.join(', ')}`,
-      hint: 'Choose a lower CPU model with "quorate vm set", or migrate the VM to another node.',
+      message: `this host lacks these features of the CPU model ${cpuModel}: ${missing.join(', ')}`,
+      hint: 'Choose a lower CPU model with "quorate vm set", or migrate the VM to another host.',
     });
 };
 

@@ -27,7 +27,7 @@ const selectAccelerator = ({ accel }: Qemu, vm: SomeVmSettings): Qemu['accel'] =
  */
 export const selectEmulator = (qemu: Qemu, vm: SomeVmSettings): Qemu => {
   const system = getProgram(qemu, getVmSettings(vm).arch);
-  if (!existsSync(system)) throw new AppError('QEMU_MISSING', { message: `${system} is not installed on this node` });
+  if (!existsSync(system)) throw new AppError('QEMU_MISSING', { message: `${system} is not installed on this host` });
   return { ...qemu, system, accel: selectAccelerator(qemu, vm) };
 };
 

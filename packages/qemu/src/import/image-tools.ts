@@ -79,7 +79,7 @@ export const openImageTools = async (
   signal: AbortSignal,
 ) => {
   const qemuImg = await findProgram('qemu-img', searchPath);
-  if (qemuImg === null) throw new AppError('QEMU_MISSING', { message: 'qemu-img is not installed on this node' });
+  if (qemuImg === null) throw new AppError('QEMU_MISSING', { message: 'qemu-img is not installed on this host' });
   const head = { path: `${sample}.head`, maxBytes: HEAD_BYTES };
   let failure = '';
   for (const sandbox of await listSandboxes(searchPath)) {
@@ -88,7 +88,7 @@ export const openImageTools = async (
     if (result.code === 0) return createImageTools({ sandbox, qemuImg, searchPath, head }, signal);
     failure = describeFailure(result);
   }
-  throw new AppError('QEMU_FAILED', { message: `qemu-img does not work on this node: ${failure}` });
+  throw new AppError('QEMU_FAILED', { message: `qemu-img does not work on this host: ${failure}` });
 };
 export type ImageTools = Awaited<ReturnType<typeof openImageTools>>;
 
@@ -122,7 +122,7 @@ const createImageTools = ({ sandbox, qemuImg, searchPath, head }: ToolsContext, 
   const requireUnprivileged = (): void => {
     if (sandbox.isPrivileged)
       throw new AppError('UNSUPPORTED', {
-        message: 'this node cannot drop root privileges, so it does not convert untrusted images',
+        message: 'this host cannot drop root privileges, so it does not convert untrusted images',
         hint: 'Under systemd, install and start D-Bus. Otherwise, install bubblewrap or setpriv (util-linux). You can also convert the file to qcow2 first.',
       });
   };
@@ -134,8 +134,8 @@ const createImageTools = ({ sandbox, qemuImg, searchPath, head }: ToolsContext, 
       const program = await findProgram(compression, searchPath);
       if (program === null)
         throw new AppError('UNSUPPORTED', {
-          message: `${file.name} is compressed with ${compression}, which is not installed on this node`,
-          hint: `Run "apt install ${debianPackage}" or "dnf install ${compression}" on the node, or decompress the file first.`,
+          message: `${file.name} is compressed with ${compression}, which is not installed on this host`,
+          hint: `Run "apt install ${debianPackage}" or "dnf install ${compression}" on the host, or decompress the file first.`,
         });
       await run(file, { command: [program, ...args], output, problem: 'is truncated or corrupt' });
     },

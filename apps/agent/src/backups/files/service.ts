@@ -55,7 +55,7 @@ export const registerFileRestore = ({ dir, clock, closer, handle, serve, searchP
 
 const runSession = async (deps: Deps, { input, imageDir, runRoot, use }: SessionRun, callerSignal: AbortSignal) => {
   const { qemu, launcher, pools } = deps;
-  if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'QEMU is not installed on the node' });
+  if (qemu === null) throw new AppError('QEMU_MISSING', { message: 'QEMU is not installed on the host' });
   if (freemem() < APPLIANCE_MEMORY_BYTES)
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `file restore requires ${formatBytes(APPLIANCE_MEMORY_BYTES)} of memory, but only ${formatBytes(freemem())} is free`,

@@ -40,7 +40,7 @@ const chooseSessionToEnd = (sessions: readonly Session[], request: Request, nowM
     .sort((a, b) => a.lastUsedAtMs - b.lastUsedAtMs);
   if (oldest !== undefined && own.length <= request.maxProjectSessions) return oldest;
   throw isOverBudget
-    ? new AppError('QUOTA_EXCEEDED', { message: 'the project has too many file restores on this node' })
+    ? new AppError('QUOTA_EXCEEDED', { message: 'the project has too many file restores on this host' })
     : new AppError('NODE_UNSCHEDULABLE', { message: `${MAX_SESSIONS} other file restores are in progress` });
 };
 

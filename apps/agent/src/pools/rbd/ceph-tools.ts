@@ -16,19 +16,19 @@ const COMMAND_TIMEOUT_MS = 30_000;
 const MAX_OUTPUT_BYTES = 64 * 2 ** 20;
 const CEPHX_KEY = /[A-Za-z0-9+/]{38,}=*/g;
 const HINTS = {
-  install: 'Install the Ceph client on the node, for example with "apt install ceph-common qemu-block-extra".',
+  install: 'Install the Ceph client on the host, for example with "apt install ceph-common qemu-block-extra".',
   network:
-    'Check that the node can reach the monitors and the OSDs. Run "quorate storage status" for replicated storage, or "ceph status" for your own Ceph cluster.',
+    'Check that the host can reach the monitors and the OSDs. Run "quorate storage status" for replicated storage, or "ceph status" for your own Ceph cluster.',
   key: 'Check the user and its key with "ceph auth get". To change them, use "quorate storage set".',
-  upgrade: "Upgrade the node's Ceph packages, including librbd1 and librados2, to the release of the Ceph cluster.",
+  upgrade: "Upgrade the host's Ceph packages, including librbd1 and librados2, to the release of the Ceph cluster.",
   pool: 'Create it with "ceph osd pool create" and "rbd pool init", or with "rbd namespace create".',
   permissions: `Give the user the capabilities mon 'profile rbd' and osd 'profile rbd pool=POOL' with "ceph auth caps".`,
 };
 /** The first match applies. A client whose key is rejected keeps retrying, so it also reports a timeout. */
 const KNOWN_FAILURES = [
-  [/No module named/, "Ceph's Python modules are not installed on this node", HINTS.install],
+  [/No module named/, "Ceph's Python modules are not installed on this host", HINTS.install],
   // A key starts with its type, and type 2 (aes256k) is "Ag" in base64.
-  [/failed to decode key '?Ag/, "this node's Ceph client is too old for keys of the type aes256k", HINTS.upgrade],
+  [/failed to decode key '?Ag/, "this host's Ceph client is too old for keys of the type aes256k", HINTS.upgrade],
   [/handle_auth_bad_method|failed to decode key/, 'Ceph rejected the user or its key', HINTS.key],
   [/error opening pool|namespace .* does not exist/, 'the Ceph pool or namespace does not exist', HINTS.pool],
   [/not permitted|access denied|permission denied/i, 'the Ceph user lacks a required permission', HINTS.permissions],
@@ -80,7 +80,7 @@ export const createCephTools = (pool: PoolLocation, searchPath: string, getLogin
     }).catch((error: unknown) => {
       options.signal?.throwIfAborted();
       if (isAppError(error, 'UNSUPPORTED'))
-        throw unusableError(pool, `${program} is not installed on this node`, HINTS.install);
+        throw unusableError(pool, `${program} is not installed on this host`, HINTS.install);
       throw isAppError(error, 'TIMEOUT') ? unusableError(pool, NO_RESPONSE, HINTS.network) : error;
     });
   const rbd = async (args: readonly string[], options: RunOptions = {}): Promise<string> => {
@@ -163,7 +163,7 @@ export const createCephTools = (pool: PoolLocation, searchPath: string, getLogin
     requireQemuDriver: async (): Promise<void> => {
       const { stderr } = await start('qemu-img', ['info', '--image-opts', 'driver=rbd'], {});
       if (/Unknown driver/.test(stderr))
-        throw unusableError(pool, "QEMU's RBD driver is not installed on this node", HINTS.install);
+        throw unusableError(pool, "QEMU's RBD driver is not installed on this host", HINTS.install);
     },
   };
 };

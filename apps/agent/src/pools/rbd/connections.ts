@@ -46,8 +46,8 @@ log_file =
 
 const noKeyError = (pool: PoolLocation, reason: string | undefined): AppError =>
   new AppError('POOL_UNUSABLE', {
-    message: `this node does not have the Ceph key of storage pool ${pool.name}: ${reason}`,
-    hint: `Check that the node is listed in "quorate storage show ${pool.name}" and can reach a replica.`,
+    message: `this host does not have the Ceph key of storage pool ${pool.name}: ${reason}`,
+    hint: `Check that the host is listed in "quorate storage show ${pool.name}" and can reach the control plane.`,
   });
 
 /** Creates the store of the configuration files. Its methods throw `POOL_UNUSABLE` if this node has no key. */
@@ -63,7 +63,7 @@ export const createCephConnections = (context: Pick<AgentContext, 'callReplica' 
     getLogin: (pool: PoolLocation): CephLogin => {
       const conf = getConfigPath(dir, pool);
       const user = existsSync(conf) ? /^\[client\.(.+)\]/.exec(readFileSync(conf, 'utf8'))?.[1] : undefined;
-      if (user === undefined) throw noKeyError(pool, 'no replica has sent it yet');
+      if (user === undefined) throw noKeyError(pool, 'no control plane host has sent it yet');
       const client = clients.get(pool.name) ?? createRadosClient(conf, signal);
       clients.set(pool.name, client);
       return { conf, user, client };

@@ -300,7 +300,7 @@ describe.skipIf(installedQemu === null || !existsSync(LINUX_IMAGE))(
     it.skipIf(!canHotPlugTaps)('are attached to a bridge, but never with a tag that the bridge ignores', async () => {
       const { node, setNics, bootLinux, listLinks } = await setUp({ hasBridge: true });
       const vm = await bootLinux([]);
-      expect((await setNics(vm, [{ ...BRIDGED_NIC, vlan: 20 }])).error).toContain('br0 on this node is not VLAN-aware');
+      expect((await setNics(vm, [{ ...BRIDGED_NIC, vlan: 20 }])).error).toContain('br0 on this host is not VLAN-aware');
       expect(listLinks()).not.toContain(': qt');
 
       expect(await setNics(vm, [BRIDGED_NIC])).toEqual(APPLIED);

@@ -35,20 +35,20 @@ export const searchItems = <Item extends PaletteItem>(items: readonly Item[], te
 
 /** `query` is added to the URL of the VM's page, where `do` opens a confirmation and never makes a change. */
 const VM_ACTIONS = [
-  { words: ['console'], label: 'Console', query: 'tab=console' },
-  { words: ['stop', 'shutdown', 'shut down'], label: 'Shut down…', query: 'do=shutdown' },
-  { words: ['reboot', 'restart'], label: 'Reboot…', query: 'do=reboot' },
-  { words: ['migrate'], label: 'Migrate…', query: 'do=migrate' },
-  { words: ['hardware'], label: 'Hardware', query: 'tab=hardware' },
-  { words: ['snapshots'], label: 'Snapshots', query: 'tab=snapshots' },
-  { words: ['backups', 'back up'], label: 'Backups', query: 'tab=backups' },
+  { names: ['console'], label: 'Console', query: 'tab=console' },
+  { names: ['stop', 'shutdown', 'shut down'], label: 'Shut down…', query: 'do=shutdown' },
+  { names: ['reboot', 'restart'], label: 'Reboot…', query: 'do=reboot' },
+  { names: ['migrate'], label: 'Migrate…', query: 'do=migrate' },
+  { names: ['hardware'], label: 'Hardware', query: 'tab=hardware' },
+  { names: ['snapshots'], label: 'Snapshots', query: 'tab=snapshots' },
+  { names: ['backups', 'back up'], label: 'Backups', query: 'tab=backups' },
 ] as const;
 
 /** Splits a text such as "wiki cons" or "reboot wiki" into the search for the VM and the actions that it names. */
 export const splitVmAction = (text: string) => {
   const [first = '', ...rest] = text.split(/\s+/);
   const find = (typed: string) =>
-    VM_ACTIONS.filter(({ words }) => typed !== '' && words.some((word) => word.startsWith(typed.toLowerCase())));
+    VM_ACTIONS.filter(({ names }) => typed !== '' && names.some((name) => name.startsWith(typed.toLowerCase())));
   const after = find(rest.join(' '));
   if (after.length > 0) return { search: first, actions: after };
   const before = rest.length === 1 ? find(first) : [];

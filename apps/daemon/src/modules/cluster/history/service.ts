@@ -48,10 +48,10 @@ const STARTING_FILLS = 3;
 
 /** Returns why a replica keeps no history, or null if it keeps one. */
 export const findOffReason = (isEnabled: boolean, nodeVersion = process.versions.node): string | null => {
-  if (!isEnabled) return 'The metrics history is off, because history.enabled is false on this replica.';
+  if (!isEnabled) return 'The metrics history is off, because history.enabled is false on this host.';
   return hasSqlite(nodeVersion)
     ? null
-    : `The metrics history is off, because it requires Node.js 24 and this replica runs on Node.js ${nodeVersion}.`;
+    : `The metrics history is off, because it requires Node.js 24 and this host runs on Node.js ${nodeVersion}.`;
 };
 
 /** Keeps the latest load of each host in memory. */

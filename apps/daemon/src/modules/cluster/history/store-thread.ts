@@ -17,7 +17,7 @@ const MAX_PENDING_CALLS = 64;
 const CLOSE_TIMEOUT_MS = 1_000;
 
 const unavailableError = (reason: string): AppError =>
-  new AppError('HISTORY_UNAVAILABLE', { message: `the metrics history of this replica is unavailable: ${reason}` });
+  new AppError('HISTORY_UNAVAILABLE', { message: `the metrics history of this host is unavailable: ${reason}` });
 
 /** Creates the handle. The thread starts with the first call, and again after it has exited. */
 export const createStoreThread = (settings: StoreSettings, { logger, loadProgram }: ThreadDeps) => {
@@ -54,7 +54,7 @@ export const createStoreThread = (settings: StoreSettings, { logger, loadProgram
     ): Promise<ReturnType<StoreOperations[Name]>> => {
       const program = await loadProgram();
       signal.throwIfAborted();
-      if (isClosed) throw unavailableError('the replica is stopping');
+      if (isClosed) throw unavailableError('the host is stopping');
       if (pending.size >= MAX_PENDING_CALLS) throw unavailableError('too many requests are waiting for its disk');
       worker ??= start(program);
       lastId += 1;

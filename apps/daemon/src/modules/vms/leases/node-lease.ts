@@ -99,7 +99,9 @@ const renewClaims = async (
   const nodeLease = nodeKv && { kv: nodeKv, ttlSeconds: ttls.get(nodeKv.lease) ?? 0 };
   // The agent retries after this error, and the next read no longer finds the lease.
   if (nodeLease?.ttlSeconds === 0)
-    throw new AppError('TIMEOUT', { message: `the HA lease of host ${node} expired during its renewal` });
+    throw new AppError('TIMEOUT', {
+      message: `host ${node} did not reach the control plane within the HA failover delay`,
+    });
   // A node gets no more than this replica grants, and no more than the lease to which its claims may be moved.
   const limitSeconds = Math.min(config.node.lease / 1_000, nodeLease?.ttlSeconds ?? Number.POSITIVE_INFINITY);
   const claims = held.map((claim) => ({
