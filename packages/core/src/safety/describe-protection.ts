@@ -8,7 +8,7 @@ const MOVE_EFFECTS: Readonly<Record<string, string>> = {
   pause: ' with a pause',
   restart: ' with a restart',
 };
-const STATE_TEXTS = { done: 'Already on', skipped: 'Not needed', blocked: 'Not possible', planned: '' } as const;
+const STATE_TEXTS = { done: 'Already on', skipped: 'Skipped', blocked: 'Not possible', planned: '' } as const;
 
 export const describePlannedHa = ({ ha: { state, move } }: PlannedProtection): string => {
   const steps = [

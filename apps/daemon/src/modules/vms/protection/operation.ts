@@ -173,6 +173,8 @@ const createStep =
     const vm = data.vms[index];
     if (vm === undefined) return leaveStep(operation);
     const { name } = vm;
+    // The title already names a single VM.
+    const detail = data.vms.length === 1 ? '' : name;
     const next = { kind: 'continue', step, changes: { index: index + 1, jobId: null } } as const;
     // HA requires the move, whose failure is already known.
     if (step === 'enable-ha' && problems.some((problem) => problem.name === name && problem.step === 'move'))
@@ -181,10 +183,10 @@ const createStep =
       if (jobId === null) {
         const job = await part.start(deps, { ...data, ...vm }, createContext(operation, signal));
         const notes = job?.warnings?.map(({ message }) => `${name}: ${message}`);
-        if (job?.jobId) return { kind: 'wait', detail: name, changes: { index, jobId: job.jobId }, notes };
+        if (job?.jobId) return { kind: 'wait', detail, changes: { index, jobId: job.jobId }, notes };
       } else {
         const { phase, error } = await deps.queue.jobs.show(jobId, signal);
-        if (!isJobSettled(phase)) return { kind: 'wait', detail: name };
+        if (!isJobSettled(phase)) return { kind: 'wait', detail };
         if (phase !== 'succeeded') throw new AppError('JOB_FAILED', { message: error?.message ?? 'it was canceled' });
       }
       return { ...next, notes: [part.describeResult(vm)] };
