@@ -163,6 +163,9 @@ const createContext = ({ id, step, data, startedBy }: Operation<Protection>, sig
   },
 });
 
+/** The title already names a single VM. */
+const toDetail = ({ vms }: Protection, name: string): string => (vms.length === 1 ? '' : name);
+
 /** A VM that fails does not stop the others. The operation fails after its last step. */
 const createStep =
   (deps: OperationDeps, part: Part): Step<Protection>['run'] =>
@@ -173,8 +176,7 @@ const createStep =
     const vm = data.vms[index];
     if (vm === undefined) return leaveStep(operation);
     const { name } = vm;
-    // The title already names a single VM.
-    const detail = data.vms.length === 1 ? '' : name;
+    const detail = toDetail(data, name);
     const next = { kind: 'continue', step, changes: { index: index + 1, jobId: null } } as const;
     // HA requires the move, whose failure is already known.
     if (step === 'enable-ha' && problems.some((problem) => problem.name === name && problem.step === 'move'))
