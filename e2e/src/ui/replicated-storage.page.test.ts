@@ -130,7 +130,7 @@ test.describe('replicated storage', () => {
     await replica.hosts.skip(60);
     await selectAction(page, 'OSD 3', 'Remove…');
     await typeConfirmation(page, 'disk-2');
-    expect(await submit(page, 'Remove disk')).toContain('disk-2');
+    expect(await submit(page, 'Remove disk')).toContain('"osd":3');
   });
 
   test('offers to set up lost storage, and changes the reserve', { tag: '@extended' }, async ({ page, replica }) => {

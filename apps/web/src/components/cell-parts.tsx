@@ -9,7 +9,7 @@ const ICON_BUTTON = '-my-1 inline-grid size-6 shrink-0 place-items-center rounde
 
 /** Lays out its children in one line, except in the cards on a phone. */
 export const CellLine = ({ children }: { readonly children: ReactNode }) => (
-  <span className="inline-flex max-w-full items-center gap-x-1.5 align-top max-sm:flex-wrap sm:whitespace-nowrap [&>a]:-my-0.5 [&>a]:py-0.5">
+  <span className="inline-flex max-w-full items-center gap-x-1.5 gap-y-2 align-top max-sm:flex-wrap sm:whitespace-nowrap [&>a]:-my-0.5 [&>a]:py-0.5">
     {children}
   </span>
 );

@@ -58,7 +58,7 @@ const EXCEPTIONS = {
   'hosts/ReplaceDiskDialog': NEEDS_HOST_SERVICE,
   'hosts/WipeDisksDialog': NEEDS_HOST_SERVICE,
   'metrics/PeriodForm': 'It only sets the time range in the URL.',
-  'replicated-storage/SelectDisksStep': NEEDS_HOST_SERVICE,
+  'storage/SelectDisksStep': NEEDS_HOST_SERVICE,
   'vms/AddDeviceDialog': NEEDS_DEVICES,
 };
 

@@ -42,7 +42,7 @@ const createUnmanagedVm = async (replica: Replica): Promise<undefined> => {
 
 export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
   {
-    form: 'hosts/PoolDialog',
+    form: 'storage/PoolDialog',
     prepare: async (replica) => ({ Directory: createPoolDirectory(replica, 'fast') }),
     path: '/storage',
     open: byButton('Create pool'),
@@ -51,7 +51,7 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
     procedure: 'pools.create',
   },
   {
-    form: 'hosts/PoolDialog',
+    form: 'storage/PoolDialog',
     prepare: (replica) => createPool(replica, 'slow'),
     path: '/storage',
     open: byMenu('slow', 'Edit…'),

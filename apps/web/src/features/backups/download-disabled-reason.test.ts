@@ -12,6 +12,6 @@ describe('getDownloadDisabledReason', () => {
 
   it('requires a backup that is only in the object store to be fetched first', () => {
     expect(getDownloadDisabledReason({ copies: [createCopy('s3:backups'), createCopy('r2')] })).toBeNull();
-    expect(getDownloadDisabledReason({ copies: [createCopy('s3:backups')] })).toMatch(/Fetch it to a replica/);
+    expect(getDownloadDisabledReason({ copies: [createCopy('s3:backups')] })).toMatch(/Fetch it to a host/);
   });
 });

@@ -145,12 +145,12 @@ describe('getRecoveryDisabledReason', () => {
   it.each([
     ['waits in case quorum returns', status({ lostForMs: 19_500 }), {}, /recovery in 1 s/],
     ['reports a conflicting operation', status({ rejection: 'a restore is running' }), {}, /cannot start: a restore/],
-    ['reports a blocker', status(), { plan: { ...plan, blockers: [blocker] } }, /more recent Raft log/],
+    ['reports a blocker', status(), { plan: { ...plan, blockers: [blocker] } }, /more recent data/],
     [
       'reports a blocker that cannot be overridden',
       status(),
       { acceptLoss: true, plan: { ...plan, blockers: [{ ...blocker, verdict: 'fail' }] } },
-      /more recent Raft log/,
+      /more recent data/,
     ],
     ['requires the confirmation text', status(), { typed: 'n1' }, /Type n1-g2/],
   ] as const)('%s', (_title, currentStatus, overrides, reason) => {
