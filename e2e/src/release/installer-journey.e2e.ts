@@ -151,7 +151,6 @@ describe('servers that were installed from the image', { timeout: 3 * TIMEOUT_MS
     await press('Create your first VM');
     const read = (label: string) => page.getByLabel(label, { exact: true }).inputValue();
     login = { user: await read('User'), password: await read('Password') };
-    await page.getByText('Advanced options').click();
     await page.getByLabel('Host', { exact: true }).selectOption('host-2');
     // Overlay networks need WireGuard, which the image's kernel has, but a container's kernel may lack.
     await page.getByLabel('Network', { exact: true }).selectOption('lan');

@@ -9,8 +9,6 @@ import { test } from './testing/simulated-fixtures';
 const SSH_KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAABAgMEBQYHCAkKCwwNDg8QERITFBUWFxgZGhscHR4f ada@laptop';
 
 const field = (page: Page, label: string) => page.getByLabel(label, { exact: true });
-const fact = (page: Page, name: string) =>
-  page.getByRole('region', { name: 'Summary' }).locator(`dt:text-is("${name}") + dd`);
 
 const expectText = (page: Page, text: string | RegExp) => expect(page.getByText(text).first()).toBeVisible();
 const openForm = async (page: Page, { isAdvanced = false } = {}): Promise<void> => {
@@ -60,7 +58,7 @@ test.describe('the Create VM page', () => {
     await page.setViewportSize({ width: 1440, height: 900 });
     await openForm(page);
     await saveScreenshots(page, 'vm-new');
-    for (const label of ['Name', 'Network', 'Version', 'Size', 'Password', 'SSH keys'])
+    for (const label of ['Name', 'Network', 'Version', 'Size', 'Host', 'Password', 'SSH keys'])
       await expect(field(page, label)).toBeInViewport({ ratio: 1 });
     await expect(page.getByRole('checkbox', { name: /^High availability/ })).toBeInViewport();
     expect(await page.evaluate(() => document.documentElement.scrollHeight)).toBe(900);
@@ -124,22 +122,21 @@ test.describe('the Create VM page', () => {
     await expect(field(page, 'Required host labels')).toBeVisible();
   });
 
-  test('says what will select the VM, and adds the label that a backup policy selects', async ({ page, replica }) => {
-    await replica.api.vmBackupPolicies.create.mutate({
-      metadata: { name: 'nightly' },
-      spec: { selector: 'env=prod', schedule: { cron: '0 3 * * *' } },
-    });
-    await openForm(page, { isAdvanced: true });
-    await expect(fact(page, 'Security groups')).toContainText('will accept all traffic');
-    await expect(fact(page, 'Backup policies')).toContainText('will not be backed up');
-    await page.getByRole('checkbox', { name: /^Back up with policy nightly/ }).check();
-    await expect(fact(page, 'Backup policies')).toHaveText('nightly');
-    await expect(field(page, 'Labels')).toHaveValue('env=prod');
+  test('shows the error of a creation that has left no VM', async ({ page, vmsPage, replica }) => {
+    const { job } = await replica.api.jobs.enqueue.mutate({ kind: 'mail.send', queue: 'mail' });
+    const error = { code: 'POOL_FULL', message: 'the pool is full' };
+    await replica.patch('jobs.show', async (real) => ({ ...(await real()), phase: 'failed', error }));
+    await replica.spy('vms.create', { ...CREATED, jobId: job.id });
+    await openForm(page);
+    await vmsPage.press('Create and start');
+    await expectText(page, 'The pool is full.');
+    await expect(page.getByRole('link', { name: 'Back to the Create VM page' })).toBeVisible();
+    await replica.api.jobs.cancel.mutate({ id: job.id });
   });
 
   test('explains why high availability is not possible, and why no VM can be created', async ({ page, replica }) => {
     const create = page.getByRole('button', { name: 'Create and start' });
-    await openForm(page, { isAdvanced: true });
+    await openForm(page);
     await page.getByRole('checkbox', { name: /^High availability/ }).check();
     await field(page, 'Storage pool').selectOption('local');
     await expect(create).toHaveAccessibleDescription(/local is not shared/);

@@ -77,7 +77,7 @@ test.describe('the structure of the dashboard', { tag: '@extended' }, () => {
   for (const { name, path, text } of [
     { name: 'overview', path: '/', text: 'Browse latest' },
     { name: 'vms', path: '/vms', text: 'web1' },
-    { name: 'vm-summary', path: '/vms?name=web1', text: 'Last backup' },
+    { name: 'vm-summary', path: '/vms?name=web1', text: 'High availability' },
     { name: 'replicas', path: '/control-plane', text: 'Evict…' },
     { name: 'hosts', path: '/hosts', text: 'KVM' },
     { name: 'storage', path: '/storage', text: 'Yes, but locking does not work' },

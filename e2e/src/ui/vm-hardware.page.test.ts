@@ -78,6 +78,18 @@ test.describe("a VM's hardware", () => {
     await expect(rows).toHaveText([/52:54:00:ab:cd:ef.*e1000e.*5353 → port 53 \(UDP/]);
   });
 
+  test('moves a NIC to a bridge network with a VLAN tag and security groups', async ({ page, vmsPage, replica }) => {
+    await replica.api.networks.create.mutate({ metadata: { name: 'office' }, spec: { type: 'bridge', bridge: 'br0' } });
+    const updates = await replica.spy('vms.update', { name, node: 'host-0', generation: 2, jobId: null });
+    await vmsPage.press('Edit NICs…');
+    await getDialog(page).getByLabel('Network', { exact: true }).selectOption('office');
+    await page.getByLabel('VLAN tag').fill('30');
+    await page.getByLabel('Apply security groups').check();
+    await submit(page, 'Save');
+    const nics = [{ network: 'office', vlan: 30, securityGroups: true }];
+    expect(updates).toMatchObject([{ metadata: { resourceVersion: expect.any(String) }, spec: { nics } }]);
+  });
+
   test('sends only the changed settings', async ({ page, vmsPage, replica }) => {
     const inputs = await replica.spy('vms.update');
     await vmsPage.press('Change settings…');
@@ -99,7 +111,7 @@ test.describe("a VM's hardware", () => {
     replica,
   }) => {
     await replica.patchEach('images', (image) => ({ ...image, status: { ...image.status, format: 'iso' } }));
-    const response = { name, node: 'host-0', jobId: null };
+    const response = { name, node: 'host-0', generation: 2, jobId: null };
     const updates = await replica.spy('vms.update', response);
     const starts = await replica.spy('vms.start', response);
     await vmsPage.press('Change CD drive 2…');

@@ -66,7 +66,8 @@ test.describe('the list of VMs', () => {
     await expect(page).toHaveURL(/\?search=mail$/);
     await search.clear();
     await page.getByLabel('Host', { exact: true }).selectOption('host-3');
-    await expect(getRows(page)).toHaveText([/legacy-erp/]);
+    await expect(getRow(page, 'legacy-erp')).toBeVisible();
+    await expect(getRow(page, 'db1')).toHaveCount(0);
   });
 
   test('keeps the page in the URL, and returns to the first page for a new search', async ({ page, replica }) => {
@@ -76,7 +77,7 @@ test.describe('the list of VMs', () => {
       nextCursor: cursor ? null : 'worker-9',
     }));
     await resetAndGoTo(page, '/vms?state=running');
-    await page.getByRole('button', { name: 'Next' }).click();
+    await page.getByRole('button', { name: 'Next', exact: true }).click();
     await expect(page.getByText('Page 2 of 100')).toBeVisible();
     await expect(getRows(page).first()).toContainText('worker-10');
     await expect(page).toHaveURL(/after=worker-9$/);
@@ -130,7 +131,7 @@ test.describe('the list of VMs', () => {
     const getSnapshots = async () => (await replica.api.vms.get.query({ name: 'worker-4' })).status.snapshots;
     await expect.poll(getSnapshots).toMatchObject([{ name: 'snapshot-1' }]);
 
-    const backups = await replica.spy('vmBackups.create');
+    const backups = await replica.spy('vmBackups.create', { id: 'backup000000', jobId: '01aaaaaaaaaaaaaaa' });
     await select(page, 'worker-5');
     await selectBulkAction(page, 'Back up…');
     await vmsPage.press('Back up 1 VM');

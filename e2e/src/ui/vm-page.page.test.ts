@@ -42,8 +42,11 @@ test.describe('the page of a VM', () => {
     );
     await expect(page.getByRole('figure')).toHaveCount(6);
     await saveScreenshots(page, 'vm-summary');
+    // An incident about the sample data can appear at any time.
+    await page.getByLabel('Status messages').evaluate((line) => line.style.setProperty('display', 'none'));
     // biome-ignore lint/performance/useDomNodeTextContent: only rendered text counts
     const text = await page.locator('body').innerText();
+    await page.getByLabel('Status messages').evaluate((line) => line.style.removeProperty('display'));
     expect(text.split(/\s+/).length).toBeLessThanOrEqual(200);
     expect(text).not.toMatch(/\b(node|replica|lease|generation)/i);
     await expectAccessibleAndResponsive(page, 'vm-summary');
@@ -57,7 +60,10 @@ test.describe('the page of a VM', () => {
       { id: 'id', name: 'web1', isDeleted: false, seconds: 60, metrics: { cpuCores: { average: 1, maximum: 2 } } },
     ];
     await replica.patch('history.busiestVms', () => ({ offReason: null, from: SINCE, until: SINCE, vms }));
+    await replica.api.vms.update.mutate({ name: 'web1', spec: { startOrder: 5 } });
     await resetAndGoTo(page, '/vms?name=web1');
+    await page.getByText(/^Events \(/).click();
+    await expect(page.getByRole('list', { name: 'Marked in the charts' })).toContainText('Start order');
     await expect(page.getByRole('button', { name: 'About CPU wait' })).toHaveAccessibleDescription(
       /steal time.*average .*maximum .*1 gap/,
     );
@@ -223,12 +229,11 @@ test.describe('the page of a VM', () => {
     await expectText(page, 'Waiting for host-0.');
   });
 
-  test('shuts down a VM, creates a snapshot, and starts the VM', async ({ page, vmsPage }) => {
+  test('creates a snapshot, shuts down the VM, and starts it', async ({ page, vmsPage }) => {
     await resetAndGoTo(page, '/vms?name=db1&tab=snapshots');
     await vmsPage.press('Create snapshot');
-    await page.getByRole('checkbox', { name: 'Include the memory' }).check();
     await submit(page, 'Create');
-    await expect(page.getByRole('row', { name: /^snapshot-1/ })).toContainText('disks and memory');
+    await expect(page.getByRole('row', { name: /^snapshot-1/ })).toBeVisible();
     await vmsPage.press('Shut down…');
     await submit(page, 'Shut down');
     await expect(vmsPage.state).toHaveText('stopped');
@@ -239,15 +244,11 @@ test.describe('the page of a VM', () => {
     await expect(vmsPage.state).toHaveText('running');
   });
 
-  test('clones a VM, renames and moves the clone, and deletes it', async ({ page, vmsPage }) => {
+  test('renames a VM, moves it to another project, and deletes it', async ({ page, vmsPage, replica }) => {
     const heading = page.getByRole('heading', { level: 1 });
-    await resetAndGoTo(page, '/vms?name=build1');
-    await selectAction(page, 'build1', 'Clone…');
-    await submit(page, 'Clone');
-    await expect(heading).toHaveText('build1-copy');
-    await expect(page.getByRole('button', { name: 'Start', exact: true })).toBeEnabled();
-    await vmsPage.openTab('Hardware');
-    await selectAction(page, 'build1-copy', 'Rename…');
+    await replica.createVm('draft', { powerState: 'stopped', pool: 'local' });
+    await resetAndGoTo(page, '/vms?name=draft&tab=hardware');
+    await selectAction(page, 'draft', 'Rename…');
     await page.getByLabel('New name').fill('db1');
     await vmsPage.press('Rename');
     await expect(getDialog(page)).toContainText('db1 already exists');

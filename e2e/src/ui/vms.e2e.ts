@@ -73,7 +73,6 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     const user = await page.getByLabel('User', { exact: true }).inputValue();
     const password = await page.getByLabel('Password', { exact: true }).inputValue();
     // Place the VM on the replica that serves the dashboard, so that a later test can interrupt both at once.
-    await page.getByText('Advanced options').click();
     await page.getByLabel('Host', { exact: true }).selectOption(replica.name);
     await page.getByLabel('vCPUs', { exact: true }).fill('255');
     await page.getByLabel('Disk (GiB)').fill('60000');

@@ -47,7 +47,8 @@ import {
   DevicesSection,
   DisksSection,
   LabelsSection,
-  PlacementSection,
+  LocationSection,
+  PlacementRulesSection,
   Section,
 } from './create-vm-sections';
 import { CreateVmSummary } from './create-vm-summary';
@@ -216,6 +217,7 @@ const CreateVmForm = (props: FormProps) => {
           </div>
           <ImageSection choices={choices} />
           <SizeSection />
+          <LocationSection draft={draft} />
           {supportsCloudInit(image) && <AccessSection />}
           <ProtectionSection
             project={project}
@@ -223,7 +225,7 @@ const CreateVmForm = (props: FormProps) => {
             haProblem={haProblem}
             onCreatePolicy={() => setIsPolicyOpen(true)}
           />
-          <AdvancedSections choices={choices} image={image} draft={draft} />
+          <AdvancedSections choices={choices} image={image} />
         </div>
         <SummaryPanel disabledReason={disabledReason} mutation={create}>
           <CreateVmSummary draft={draft} image={image} project={project} haProblem={haProblem} />
@@ -237,11 +239,10 @@ const CreateVmForm = (props: FormProps) => {
 
 type AdvancedProps = Pick<FormProps, 'choices'> & {
   readonly image: LabeledChoice | undefined;
-  readonly draft: VmDraft;
 };
 
 /** `Form` expands these sections if one of their fields is invalid. */
-const AdvancedSections = ({ choices, image, draft }: AdvancedProps) => {
+const AdvancedSections = ({ choices, image }: AdvancedProps) => {
   const { control } = useFormContext<VmDraft>();
   return (
     <details className="border-t border-line">
@@ -259,7 +260,7 @@ const AdvancedSections = ({ choices, image, draft }: AdvancedProps) => {
         )}
       </Section>
       <DevicesSection />
-      <PlacementSection draft={draft} />
+      <PlacementRulesSection />
       {supportsUserData(image) && (
         <Section title="Cloud-init">
           <CloudInitFileFields />

@@ -77,7 +77,7 @@ const HaCheckbox = ({ draft, problem }: { readonly draft: VmDraft; readonly prob
   const description = ha && pool !== undefined ? describeFencing(pool) : 'HA stores the disks in a shared pool.';
   return (
     <>
-      <div className="flex items-start gap-1">
+      <div className="flex items-center gap-1">
         <Checkbox checked={ha} disabled={problem !== null && !ha} onChange={(isChecked) => setValue('ha', isChecked)}>
           High availability: restart the VM if its host fails
           {problem && !ha && <span className="block text-xs text-soft">{problem}</span>}

@@ -161,18 +161,25 @@ export const AccessSection = () => {
 };
 
 /** `draft` is the result of `withHaDefault`. */
-export const PlacementSection = ({ draft }: { readonly draft: VmDraft }) => {
-  const { control } = useFormContext<VmDraft>();
+export const LocationSection = ({ draft }: { readonly draft: VmDraft }) => {
   const defaultPool = findDefaultPool(draft, useAllowedPools());
   const fallbackLabel = draft.ha
     ? 'Automatic (shared pool with the most free space)'
     : "Default (the host's local pool)";
   return (
+    <div className="border-t border-line px-4 py-3">
+      <PlacementFields defaultPoolLabel={defaultPool ? `Default (${defaultPool.metadata.name})` : fallbackLabel} />
+    </div>
+  );
+};
+
+export const PlacementRulesSection = () => {
+  const { control } = useFormContext<VmDraft>();
+  return (
     <Section
-      title="Placement"
+      title="Placement rules"
       note={<Help topic="placement" text="Enter one label selector per line." to="guides/vm-migration#vm-placement" />}
     >
-      <PlacementFields defaultPoolLabel={defaultPool ? `Default (${defaultPool.metadata.name})` : fallbackLabel} />
       <div className="grid items-start gap-3 sm:grid-cols-2">
         {PLACEMENT_RULES.map(([name, label, placeholder]) => (
           <FormTextArea key={name} control={control} name={`placement.${name}`} {...{ label, placeholder }} rows={1} />

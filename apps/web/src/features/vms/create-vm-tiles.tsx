@@ -40,11 +40,7 @@ export const ImageSection = ({ choices }: { readonly choices: readonly LabeledCh
         for (const field of fields) setValue(field, defaults[field]);
     setValue('image', name);
   };
-  const options =
-    selected?.choices.map(({ name, label, needsDownload }) => ({
-      value: name,
-      label: needsDownload ? `${label} (downloaded on first use)` : label,
-    })) ?? [];
+  const options = selected?.choices.map(({ name, label }) => ({ value: name, label })) ?? [];
   const addImage = (
     <PageLink href="/images?new=1" className={`ml-auto text-xs ${LINK_CLASSES}`}>
       Add a custom image
@@ -87,6 +83,7 @@ export const ImageSection = ({ choices }: { readonly choices: readonly LabeledCh
             size="normal"
             options={options}
             value={image.name}
+            hint={image.needsDownload && 'Downloaded on first use.'}
             onValue={select}
           />
           {image.format === 'iso' && (
@@ -111,9 +108,9 @@ export const SizeSection = () => {
   const matching = SIZE_PRESETS.find(
     (size) => size.cpus === Number(cpus) && size.memoryGib * 1024 === Number(memoryMib),
   );
-  const presets = SIZE_PRESETS.map(({ label, cpus, memoryGib }) => ({
+  const presets = SIZE_PRESETS.map(({ label }) => ({
     value: label,
-    label: `${label} (${cpus} vCPU, ${memoryGib} GiB)`,
+    label,
   }));
   const select = (label: string): void => {
     const preset = SIZE_PRESETS.find((size) => size.label === label);

@@ -84,19 +84,21 @@ const FixButton = ({ action, children }: { readonly action: MenuAction; readonly
   </Button>
 );
 
+type FixesProps = { readonly fix: ReactNode; readonly exempt: MenuAction | false; readonly subject: string };
+
 /** Adds the action that accepts a gap instead of fixing it. */
-const Fixes = ({ fix, exempt }: { readonly fix: ReactNode; readonly exempt: MenuAction | false }) => (
+const Fixes = ({ fix, exempt, subject }: FixesProps) => (
   <span className="flex items-center gap-1">
     {fix}
     {exempt && (
       <Button
         size="small"
         variant="quiet"
-        aria-label={`Not needed: ${exempt.label}`}
+        aria-label={`Mark as not needed: ${subject}`}
         disabledReason={exempt.disabledReason ?? null}
         onClick={exempt.onSelect}
       >
-        Not needed
+        Mark as not needed
       </Button>
     )}
   </span>
@@ -149,7 +151,7 @@ const Failover = ({ vm, actions }: VmPanelProps) => {
     <Verdict
       tone="neutral"
       label={vm.spec.needsHa === false ? 'Not needed' : 'Off'}
-      fix={<Fixes fix={fix} exempt={vm.spec.needsHa !== false && actions.getAction(vm, 'exemptFromHa')} />}
+      fix={<Fixes subject="HA" fix={fix} exempt={vm.spec.needsHa !== false && actions.getAction(vm, 'exemptFromHa')} />}
     >
       Stays down if {vm.status.node} fails.{localPool && ` Pool ${localPool} is not shared.`}
     </Verdict>
@@ -238,7 +240,13 @@ const Backups = ({ vm, actions }: VmPanelProps) => {
     <Verdict
       tone={gap === null ? 'ok' : 'neutral'}
       label={gap === null ? 'Verified' : capitalizeSentence(isNeeded ? BACKUP_GAPS[gap] : 'not needed')}
-      fix={<Fixes fix={fix} exempt={gap !== null && isNeeded && actions.getAction(vm, 'exemptFromBackup')} />}
+      fix={
+        <Fixes
+          subject="backup"
+          fix={fix}
+          exempt={gap !== null && isNeeded && actions.getAction(vm, 'exemptFromBackup')}
+        />
+      }
     >
       {gap === 'same-location' && <p>{SAME_LOCATION_ADVICE}</p>}
       {verified && (

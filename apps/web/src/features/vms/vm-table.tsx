@@ -91,7 +91,7 @@ const NameCell = memo(({ vm: { metadata, spec } }: { readonly vm: Vm }) => (
   // With `minmax`, a long name is cut off only if the table has no space for it.
   <span
     title={metadata.fullName}
-    className="grid max-w-80 grid-cols-[1rem_minmax(6rem,auto)] items-center justify-start gap-2 [&>a]:truncate"
+    className="grid max-w-80 grid-cols-[1rem_minmax(6rem,auto)] items-center justify-start gap-2 [&>a]:truncate max-sm:[&>a]:py-0.5"
   >
     <OsLogo image={spec.disks[0]?.image ?? spec.iso} className="size-4 shrink-0" />
     <VmLink name={metadata.fullName} />
@@ -190,14 +190,14 @@ const listColumns = (lastBackups: LastBackups, isWide: boolean): readonly Column
 
 const TwoLineRow = ({ vm, hasNoBackup }: { readonly vm: Vm; readonly hasNoBackup: boolean }) => (
   <div className="min-w-0 grow">
-    <div className="flex items-center justify-between gap-3">
-      <NameCell vm={vm} />
+    <NameCell vm={vm} />
+    <div className="flex items-center gap-2 pt-0.5 text-xs">
       <StateCell vm={vm} />
+      <span className="truncate text-soft">
+        {[vm.status.node, vm.spec.ha && 'HA', hasNoBackup && 'no backup']
+          .filter(Boolean)
+          .join(' · ')}
+      </span>
     </div>
-    <p className="truncate text-xs text-soft">
-      {[vm.status.node, listAddresses(vm)[0], vm.spec.ha && 'HA', hasNoBackup && 'no backup']
-        .filter(Boolean)
-        .join(' · ')}
-    </p>
   </div>
 );

@@ -12,6 +12,7 @@ import { PageLink } from '../../components/page-link';
 import { PageTabs } from '../../components/page-tabs';
 import { PageTitle } from '../../components/page-title';
 import { useIsMember } from '../../lib/project-context';
+import { NARROW_SCREEN, useMediaQuery } from '../../lib/use-media-query';
 import { useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -106,10 +107,8 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
         <JobNotice jobId={lastTask.jobId} title={`${describeRunningJob(lastTask.kind)} VM ${name}`} />
       )}
       {query.isPending && <Skeleton className="h-96" />}
-      {actions.notices}
       {vm && (
         <>
-          <VmNotices vm={vm} actions={actions} />
           {!isWindow && (
             <PageTabs
               label="VM sections"
@@ -120,6 +119,8 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
               }))}
             />
           )}
+          {actions.notices}
+          <VmNotices vm={vm} actions={actions} />
           {tab === 'summary' && <VmSummary vm={vm} actions={actions} signIn={createdVm?.signIn} charts={charts(vm)} />}
           {tab === 'console' && (
             <ConsoleGuard vm={vm} acceptedId={consoleVmId} onAccept={setConsoleVmId}>
@@ -176,7 +177,8 @@ const Badges = ({ vm }: { readonly vm: Vm | undefined }) => (
 
 const ActionBar = ({ vm, actions }: VmPanelProps) => {
   const vmActions = actions.getActions(vm);
-  const buttons = BUTTON_ACTIONS.flatMap((name) => vmActions.filter(({ action }) => action === name));
+  const candidates = BUTTON_ACTIONS.flatMap((name) => vmActions.filter(({ action }) => action === name));
+  const buttons = useMediaQuery(NARROW_SCREEN) ? candidates.slice(0, 2) : candidates;
   return (
     <div role="group" aria-label="VM actions" className="flex flex-wrap items-center gap-2">
       {buttons.map((action, position) => (
