@@ -194,9 +194,7 @@ const TwoLineRow = ({ vm, hasNoBackup }: { readonly vm: Vm; readonly hasNoBackup
     <div className="flex items-center gap-2 pt-0.5 text-xs">
       <StateCell vm={vm} />
       <span className="truncate text-soft">
-        {[vm.status.node, vm.spec.ha && 'HA', hasNoBackup && 'no backup']
-          .filter(Boolean)
-          .join(' · ')}
+        {[vm.status.node, vm.spec.ha && 'HA', hasNoBackup && 'no backup'].filter(Boolean).join(' · ')}
       </span>
     </div>
   </div>
