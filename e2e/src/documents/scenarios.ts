@@ -48,14 +48,14 @@ const waitForRejoinRequest = (name: string) => `soon 'quorate cluster member rej
 const NO_RECOMMENDS = `echo 'APT::Install-Recommends "false";' > /etc/apt/apt.conf.d/99offline`;
 
 const install: readonly Step[] = [
-  run(0, ['apt-get install ./.quorate', START, STATUS], {
+  run(0, ['apt-get install ./.quorate', 'quorated init --user ada', STATUS], {
     before: `${NO_RECOMMENDS}; mkdir .quorate; ln -s /packages .quorate/; cp /packages/*.{deb,tar.gz} .`,
     expectedOutput: /1 of 1 voter/,
   }),
-  run(0, ['quorated init --user ada', 'quorate host add --count 2', 'quorate cluster join-token list'], {
+  run(0, ['quorate host add --count 2', 'quorate cluster join-token list'], {
     after: 'invite',
   }),
-  // These hosts have neither QEMU nor a package mirror. `installation/nodes.e2e.ts` covers a host with QEMU.
+  // These hosts have neither QEMU nor a package mirror. `installation/host-updates.e2e.ts` covers hosts with QEMU.
   run(0, 'quorated node enable', { outcome: 'refused', expectedOutput: /QEMU_MISSING/ }),
   run(0, 'ss -ltnp', { expectedOutput: /LISTEN/ }),
   run(1, ['apt-get install ./quorate-runtime', START, 'nc -vz'], { before: NO_RECOMMENDS }),

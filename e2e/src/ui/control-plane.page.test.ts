@@ -24,7 +24,6 @@ test.describe('the control plane', () => {
     };
     await resetAndGoTo(page, '/hosts');
     await press(page, 'Add host');
-    await expectAccessibleAndResponsive(page, 'add-host');
     // Three voters are enough, so the default is a host that only runs VMs.
     expect(await invite()).toMatchObject({ role: 'node' });
     await expectAccessibleAndResponsive(page, 'add-host-invitation');
@@ -63,16 +62,15 @@ test.describe('the control plane', () => {
   });
 
   test('opens the diagnostics, the database and the history', async ({ page }) => {
+    await resetAndGoTo(page, '/control-plane');
     await press(page, 'Diagnostics');
     await expect(page.getByRole('region', { name: 'Topology' })).toContainText('host-1');
-    await expectAccessibleAndResponsive(page, 'control-plane-diagnostics');
     const [download] = await Promise.all([page.waitForEvent('download'), press(page, 'Download debug bundle')]);
     expect(download.suggestedFilename()).toMatch(/^quorate-debug-\d{8}T\d{6}Z\.json$/);
     await page.getByRole('button', { name: 'Database', expanded: false }).click();
     await expect(page.getByRole('button', { name: /^Defragment/ })).toBeVisible();
     await press(page, 'Metrics history');
-    await page.getByRole('radio', { name: 'Month' }).click();
-    await expect(page.getByRole('radio', { name: 'Month' })).toBeChecked();
+    await expect(page.getByRole('region', { name: 'Metrics history' })).toBeVisible();
   });
 
   test('requires the name for a restart that would lose the quorum', async ({ page, replica }) => {

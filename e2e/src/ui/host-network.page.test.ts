@@ -97,7 +97,6 @@ test.describe('host networking in the dashboard', () => {
   test('connects VMs to the LAN with one confirmation', async ({ page }) => {
     await page.goto(new URL('/networks', page.url()).href);
     await press(page, 'Connect VMs to the LAN');
-    await page.getByText('Changes on host-1').click();
     await expect(page.getByRole('list', { name: 'Changes on host-1' })).toContainText('Create br0');
     await expectAccessibleAndResponsive(page, 'connect-lan');
     await press(page, 'Connect');

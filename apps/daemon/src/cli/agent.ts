@@ -165,7 +165,7 @@ const startUnit = async (dir: string, name: string): Promise<void> => {
   const next =
     qemuVersion === null
       ? 'To run VMs, install QEMU with "sudo quorated node enable".'
-      : 'To check the status of the node, run "quorate node list" on a replica.';
+      : 'It is listed on the Hosts page of the dashboard.';
   write(`Node ${name} joined the cluster. ${next}\n`);
 };
 

@@ -98,6 +98,8 @@ const completeJoin = async (options: JoinOptions & { waitMs: number }, plan: Joi
   await applyJoin(options, { ...plan, configText }, print);
   if (!options.witness) return;
   try {
+    // Without a restart, the daemon on this host still belongs to its old cluster.
+    if (!options.restart) throw new AppError('CONFLICT', { message: 'the join has not finished' });
     const callApi = await openLocalApi({ config: plan.configPath });
     const input = { id: (await readStatus(callApi)).servedBy.memberId, leadership: 'never' };
     await callApi({ kind: 'mutation', procedure: 'cluster.setMember', input, schema: MemberOutputSchema });

@@ -1,6 +1,7 @@
 'use client';
 
 import { ChevronDown, ChevronRight } from 'lucide-react';
+import { useEffect, useRef } from 'react';
 import { LoadingBoundary } from '../../components/lazy-dialog';
 import type { PageContext } from '../../components/page-context';
 import { QuorumStrip } from '../../components/quorum-strip';
@@ -34,7 +35,11 @@ const ControlPlane = ({ status, disabledReasonFor }: PageContext) => {
   const [query, updateQuery] = useQueryParams();
   const shown = query.get('show');
   const disabledReason = disabledReasonFor('operator');
+  const buttons = useRef<HTMLDivElement>(null);
   usePreload(trends);
+  useEffect(() => {
+    if (shown !== null) buttons.current?.scrollIntoView({ block: 'start' });
+  }, [shown]);
   return (
     <>
       <QuorumStrip quorum={status.quorum} />
@@ -42,7 +47,7 @@ const ControlPlane = ({ status, disabledReasonFor }: PageContext) => {
       <RejoinsPanel disabledReason={disabledReason} />
       <JoinsPanel joins={status.joins} />
       <TokensPanel disabledReason={disabledReason} />
-      <div className="flex flex-wrap gap-2">
+      <div ref={buttons} className="flex scroll-mt-14 flex-wrap gap-2">
         {Object.entries(SECTIONS).map(([name, label]) => (
           <Button
             key={name}

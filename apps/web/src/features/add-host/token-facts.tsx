@@ -10,7 +10,7 @@ type FactProps = { readonly token: JoinToken };
 
 /** Shows the token's description and ID. */
 export const TokenIdentity = ({ token }: FactProps) => (
-  <span className="flex flex-col">
+  <span className="flex flex-wrap items-baseline gap-x-2">
     <span className={token.name === null ? 'text-faint' : 'font-medium wrap-anywhere'}>
       {token.name ?? 'No description'}
     </span>
@@ -30,7 +30,7 @@ export const TokenStateMark = ({ token }: FactProps) => {
 
 /** Shows when and by whom the token was created. */
 export const TokenCreation = ({ token }: FactProps) => (
-  <span className="flex flex-col items-start">
+  <span className="flex flex-wrap items-baseline gap-x-2">
     <RelativeTime at={token.createdAt} />
     <span className="text-xs text-faint">by {token.createdBy}</span>
   </span>

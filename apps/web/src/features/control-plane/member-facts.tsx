@@ -127,7 +127,7 @@ export const MemberAddress = ({ member }: FactProps) => (
 
 /** Shows when the replica that serves the dashboard last reached the member, and the round-trip time. */
 export const MemberContact = ({ member }: FactProps) => (
-  <span className="flex items-baseline gap-2">
+  <span className="flex items-baseline gap-2 whitespace-nowrap">
     {member.isSelf ? (
       <span className="whitespace-nowrap text-soft">this replica</span>
     ) : member.lastContactAt === null ? (

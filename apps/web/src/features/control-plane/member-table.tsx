@@ -70,7 +70,7 @@ export const MemberTable = ({
         isDescendingFirst: true,
       },
       { header: 'Last contact', cell: (member) => <MemberContact member={member} /> },
-      { header: 'Versions', cell: (member) => <MemberVersions member={member} /> },
+      { header: 'Versions', cell: (member) => <MemberVersions member={member} />, isHiddenByDefault: true },
       { header: 'Member ID', cell: ({ id }) => id, isHiddenByDefault: true },
       { header: 'Peer URL', cell: ({ peerUrls }) => peerUrls.join(', '), isHiddenByDefault: true },
     ]}

@@ -22,7 +22,7 @@ export const HostState = ({ host, managed }: { readonly host: Host; readonly man
     <div className="flex items-center gap-x-2 whitespace-nowrap max-md:flex-wrap">
       <StatusLabel tone={tone}>{label}</StatusLabel>
       {problems.length > 0 && (
-        <ul aria-label={`Problems of ${host.name}`} className="flex gap-1.5 max-md:flex-wrap">
+        <ul aria-label={`Problems of ${host.name}`} className="flex gap-1.5 max-md:flex-wrap md:-my-0.5">
           {problems.map(({ tab, text, isCritical }) => (
             <li key={text}>
               <PageLink href={hostPagePath(host.name, tab)} className="flex min-h-6 items-center">

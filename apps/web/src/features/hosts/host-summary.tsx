@@ -49,6 +49,7 @@ const listWarnings = ({ isAlive, kvmFailure, linkFaults = [], network, watchdogF
 
 const VmFacts = ({ metadata, status }: Node) => {
   const { network, storageMemoryBytes, used } = status;
+  const diskIo = describeNodeDiskIo(status).join('; ');
   const missing = network?.missing.length ? ` Missing: ${network.missing.join(', ')}.` : '';
   return (
     <>
@@ -63,6 +64,7 @@ const VmFacts = ({ metadata, status }: Node) => {
       </Fact>
       <Fact name={`Virtualization (${status.arch})`}>
         <Virtualization {...status} />
+        {diskIo !== '' && <Help topic="disk I/O" text={`Disks: ${diskIo}.`} />}
       </Fact>
       <Fact name="Data disk">
         <FreeDisk {...status} />
@@ -70,7 +72,7 @@ const VmFacts = ({ metadata, status }: Node) => {
       {network && (
         <Fact name="Networking">
           {NETWORK_MODES[network.mode].label}
-          <Help topic="networking" text={`${NETWORK_MODES[network.mode].detail}${missing}`} />
+          <Help topic="networking" text={`${NETWORK_MODES[network.mode].detail}.${missing}`} />
         </Fact>
       )}
       {status.pools.length > 0 && (
@@ -87,7 +89,6 @@ const VmFacts = ({ metadata, status }: Node) => {
       <ListFact name="Networks" values={status.networks} />
       <ListFact name="Addresses" values={(status.addresses ?? []).map((cidr) => cidr.replace(/\/32$/, ''))} />
       <ListFact name="Reserved for Ceph" values={storageMemoryBytes ? [formatBytes(storageMemoryBytes)] : []} />
-      <ListFact name="Disk I/O" values={describeNodeDiskIo(status)} />
       <ListFact name="Labels" values={Object.entries(metadata.labels).map(([key, value]) => `${key}=${value}`)} />
       {!status.isAlive && (
         <Fact name="Last seen">
