@@ -128,7 +128,7 @@ export const nodeHistoryCommand: CommandFactory = (run) =>
       'quorate host history rack-4 --span 7d',
     ]),
   )
-    .argument('<node>', 'name of the host')
+    .argument('<host>', 'name of the host')
     .action(
       run(async (session, options: RangeOptions, [name = '']) => {
         const input = validateInput(HistoryInputSchema, toRange(options, name));
@@ -166,7 +166,7 @@ export const nodeTopCommand: CommandFactory = (run) =>
       ],
     ),
   )
-    .argument('<node>', 'name of the host')
+    .argument('<host>', 'name of the host')
     .option('--by <metric>', `metric to rank by: ${VM_METRICS.map(({ id }) => id).join(', ')}`, 'cpuCores')
     .option('--limit <n>', 'maximum number of VMs, from 1 to 100', '10')
     .action(

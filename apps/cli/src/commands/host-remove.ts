@@ -16,7 +16,13 @@ const removeHost = async (session: Session, options: Options, [name = '']: reado
   const client = await session.connect();
   const plan = await client.request(HostRemovalPlanSchema, (api, call) => api.hosts.planRemoval.query({ name }, call));
   const { blockers, consequences, losses, needsForce } = plan;
-  const text = [...blockers, ...consequences, ...losses].map((line) => `- ${sanitizeLine(line)}\n`).join('');
+  const text = [
+    ...blockers.map((line) => `Blocker: ${line}`),
+    ...losses.map((line) => `Loss: ${line}`),
+    ...consequences,
+  ]
+    .map((line) => `- ${sanitizeLine(line)}\n`)
+    .join('');
   if (dryRun) return printResult(session, plan, () => text || `${name} can be removed without a loss.\n`);
   if (blockers.length > 0)
     throw new AppError('NOT_SAFE', {

@@ -20,7 +20,7 @@ export const nodeDrainCommand: CommandFactory = (run) =>
       'quorate host maintenance --vms-only rack-4 --allow-downtime',
     ],
   )
-    .argument('<node>', 'name of the host')
+    .argument('<host>', 'name of the host')
     .option('--dry-run', 'show the plan without changing anything')
     .option('--allow-downtime', 'accept the plan without a prompt, including its restarts, pauses and shutdowns')
     .addOption(

@@ -72,11 +72,16 @@ const correct = (start: Command, typed: readonly string[]): readonly Suggestion[
   const isNounFirst = matches.some((command) => !isLeaf(command));
   const reordered = noun === undefined || isLeaf(noun) || isNounFirst ? [] : correct(noun, [word, ...others]);
   if (reordered.length > 0) return reordered;
+  // The word belongs at the top level: "vm backup create web".
+  const moved = matches.length === 0 ? findSubcommand(getRoot(parent), word) : undefined;
+  if (moved !== undefined && !takesManifests(moved)) return correct(moved, rest.slice(1));
   // The name comes before the verb: "vm web start".
   const verb = findSubcommand(parent, next);
   if (matches.length === 0 && verb !== undefined && isLeaf(verb)) return [{ command: verb, args: [word, ...others] }];
   return matches.flatMap((command) => correct(command, rest.slice(1)));
 };
+
+const getRoot = (command: Command): Command => (command.parent === null ? command : getRoot(command.parent));
 
 /** Finds a noun further down, so that "delete snapshot" is read as "vm snapshot delete" and not as "vm delete". */
 const nestedNoun = (parent: Command, name: string | undefined): Command | undefined =>

@@ -109,6 +109,8 @@ describe('suggestions', () => {
     ['vm web start', '"quorate vm start web"'],
     ['vms ls', '"quorate vm list"'],
     ['hosts drain n1', '"quorate host maintenance n1"'],
+    ['vm backup create web', '"quorate backup create web"'],
+    ['vm backup restore id', '"quorate restore id"'],
     ['queue list', '"quorate job queue list"'],
     ['host replace n1 --finsh', '--finish'],
     ['get vms', '"quorate vm list"'],

@@ -32,7 +32,8 @@ const isRunningReplica = ({ member, node }: ClusterHost): boolean =>
 const planRemoval = async (deps: RemovalDeps, host: ClusterHost, signal: AbortSignal): Promise<HostRemovalPlan> => {
   const { name, member, node } = host;
   const quorum = member && deps.membership.previewRemoval(member.id);
-  const isRefused = quorum?.verdict === 'refused';
+  // etcd rejects a removal that would cost the quorum, but only after the host's node has been deleted.
+  const isRefused = quorum !== null && (quorum.verdict === 'refused' || !quorum.after.hasQuorum);
   const storageBlockers = await deps.storageGuards.requireNoStorage(name, signal, { isForced: true }).then(
     () => [],
     (error: unknown) => {
