@@ -65,7 +65,7 @@ describe('manifest commands', () => {
     expect(status).toBe(64);
     expect(err).toContain(`${first}:10:24: spec.inbund is not a known field\n${second}:5:9: spec.network`);
     expect(err).toContain('the manifests have 2 problems, so nothing was changed');
-    const { data } = JSON.parse((await quorate(`diff -f ${first} -o json`)).err);
+    const { data } = JSON.parse((await quorate(`apply --diff -f ${first} -o json`)).err);
     expect(data.problems).toMatchObject([{ file: first, line: 10, column: 24, path: ['spec', 'inbund'] }]);
     expect(await outputOf('export security-groups')).toBe('');
   });
@@ -74,7 +74,7 @@ describe('manifest commands', () => {
     await outputOf('apply -f - --set one', group('kept') + group('pruned'));
     await outputOf('apply -f - --set two', group('other'));
     const file = await save('one.yaml', group('kept', 'selector: app=db'));
-    const plan = await quorate(`diff -f ${file} --set one --prune`);
+    const plan = await quorate(`apply --diff -f ${file} --set one --prune`);
     expect(plan.status).toBe(1);
     expect(plan.out).toContain('~ update SecurityGroup kept\n    spec.selector: "app=web" -> "app=db"\n');
     expect(plan.out).toContain('- delete SecurityGroup pruned\n');
@@ -92,7 +92,7 @@ describe('manifest commands', () => {
     const prune = 'apply -f - --set app --prune --yes';
     const { err } = await quorate(prune, { input: toManifest('staging'), env: { QUORATE_PROJECT: 'live' } });
     expect(err.replace(/\s+/g, ' ')).toContain('no existing resource of project live');
-    await outputOf('diff -f -', toManifest('live'));
+    await outputOf('apply --diff -f -', toManifest('live'));
     expect(await outputOf(prune, document('Project', 'live', ''))).toContain('Done: 1 deleted, 1 unchanged.');
   });
 
@@ -104,12 +104,12 @@ describe('manifest commands', () => {
   ])('creates, exports, updates and deletes the resource of "%s"', EXTENDED, async (...[get, manifest, from, to]) => {
     expect(await outputOf('apply -f - --set kinds', manifest)).toContain('Done: 1 created.');
     const exported = await outputOf(`${get} -o yaml`);
-    for (const same of [manifest, exported]) await outputOf('diff -f -', same);
+    for (const same of [manifest, exported]) await outputOf('apply --diff -f -', same);
     expect(await outputOf('apply -f - --set kinds --yes', exported.replace(from, to))).toMatch(/1 (updated|replaced)/);
-    await outputOf('diff -f -', exported.replace(from, to));
+    await outputOf('apply --diff -f -', exported.replace(from, to));
     await outputOf('apply -f - --set kinds --yes', exported);
     // The updates had no secrets, so this shows that the stored secrets were kept.
-    await outputOf('diff -f -', manifest);
+    await outputOf('apply --diff -f -', manifest);
     expect(await outputOf('export --set kinds')).toBe(exported);
     expect((await quorate('delete -f - --yes', { input: manifest, env: {} })).out).toContain('Done: 1 deleted.');
     expect((await quorate(`${get} -o yaml`)).err).toContain('NOT_FOUND');
@@ -153,7 +153,7 @@ describe('manifest commands', () => {
       resources: Array(2).fill({ action: 'update', state: 'done', changes: [{ isSecret: true }] }),
     });
     const newEnv = { QUORATE_SECRET_URL: 'https://example.com/hunter3' };
-    expect((await quorate('diff -f -', { input, env: newEnv })).out).toBe('No changes to 2 resources.\n');
+    expect((await quorate('apply --diff -f -', { input, env: newEnv })).out).toBe('No changes to 2 resources.\n');
     expect(await outputOf('cluster audit list --all -o json')).toContain('alerts.putChannel');
   });
 
@@ -179,7 +179,7 @@ describe('manifest commands', () => {
 
   it('serves the JSON Schema without authentication', EXTENDED, async () => {
     const response = await fetch(`http://${ADDRESS}:8080/v1/manifests/schema`);
-    expect(await response.json()).toEqual(JSON.parse(await outputOf('schema')));
+    expect(await response.json()).toEqual(JSON.parse(await outputOf('export --schema')));
   });
 
   it.skipIf(installedQemu === null)('asks before an older export removes deletion protection', EXTENDED, async () => {
@@ -200,7 +200,7 @@ describe('manifest commands', () => {
       document('VM', name, `image: ${image}, memory: 16MiB, powerState: stopped, cloudInit: { ${cloudInit} }`);
     const image = document('Image', 'next', `url: "https://example.com/disk.raw", sha256: ${'a'.repeat(64)}`);
     const listRemoved = async (name: string, cloudInit: string) => {
-      const { out } = await quorate('diff -f -', { input: image + vm(name, 'next', cloudInit) });
+      const { out } = await quorate('apply --diff -f -', { input: image + vm(name, 'next', cloudInit) });
       expect(out).toContain(`! replace VM ${name}`);
       expect(out).not.toContain('hunter');
       return [...out.matchAll(/cloudInit\.(\w+): \(secret value\) -> \(removed\)/g)].map(([, field]) => field);
@@ -232,13 +232,13 @@ describe('manifest commands', () => {
       'export',
       'storage get fast',
       'storage get local',
-      'node get n1',
+      'export node n1',
       'network get default',
       'image get tiny',
       'project get default',
     ])
-      await outputOf('diff -f -', await outputOf(`${get} -o yaml`));
-    expect((await quorate('diff -f -', { input: input.replace(path, '/srv') })).err).toContain(
+      await outputOf('apply --diff -f -', await outputOf(`${get} -o yaml`));
+    expect((await quorate('apply --diff -f -', { input: input.replace(path, '/srv') })).err).toContain(
       'spec.path is immutable',
     );
     expect(await outputOf('delete -f - --yes', input)).toContain('Done: 1 deleted, 1 unchanged.');

@@ -8,7 +8,7 @@ import { useSimulatedReplica } from './testing/simulated-replica';
 const UNKNOWN_URL = 'https://nowhere.example/';
 
 const replica = useSimulatedReplica();
-const quorate = (args: string, options?: CommandOptions) => replica.run(`schedule ${args}`, options);
+const quorate = (args: string, options?: CommandOptions) => replica.run(`job schedule ${args}`, options);
 const show = async (name: string) => (await replica.runForJson(`job schedule show ${name}`)).schedule;
 const setCron = (name: string, cron: string, options = '') =>
   replica.runForJson(['job', 'schedule', 'set', name, '--cron', cron, ...options.split(' ').filter(Boolean)]);
@@ -97,8 +97,8 @@ describe('quorate job schedule set', () => {
 describe('quorate job schedule set --pause, resume, run and delete', () => {
   it('pause, resume and run a schedule, and print its new state', async () => {
     await quorate(`set hook --every 1d --kind http.request --payload {"url":"${UNKNOWN_URL}"} --attempts 1`);
-    expect((await quorate('pause hook')).out).toMatch(/^hook {2}every \S+ {2}paused\n$/);
-    expect((await quorate('resume hook')).out).toMatch(/^hook {2}every \S+ {2}(in .*|now)\n$/);
+    expect((await quorate('set hook --pause')).out).toMatch(/^hook {2}every \S+ {2}paused\n$/);
+    expect((await quorate('set hook --resume')).out).toMatch(/^hook {2}every \S+ {2}(in .*|now)\n$/);
     expect((await quorate('run hook')).out).toMatch(/^\w+ {2}queued\n$/);
     expect(await quorate('run hook --wait')).toMatchObject({
       status: 10,

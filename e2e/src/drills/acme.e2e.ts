@@ -56,13 +56,13 @@ describe.skipIf(!hasAcmePrograms)('ACME certificates', { timeout: 2 * TIMEOUT_MS
   });
   afterAll(() => Promise.all([servers?.stop(), proxy.stop()]));
 
-  const acme = (args: string, stdin = '') =>
+  const certificate = (args: string, stdin = '') =>
     getCluster()
       .replica(0)
-      .quorate(['certificate', 'acme', ...args.split(' ')], { stdin, timeoutMs: TIMEOUT_MS });
+      .quorate(['cluster', 'certificate', ...args.split(' ')], { stdin, timeoutMs: TIMEOUT_MS });
   const set = (domains: string, options = '', stdin = '') =>
-    acme(
-      `set --accept-terms --directory-url ${pebble.directoryUrl} --directory-ca ${servers.caFile} --domains ${domains}${options}`,
+    certificate(
+      `acme --accept-terms --directory-url ${pebble.directoryUrl} --directory-ca ${servers.caFile} --domains ${domains}${options}`,
       stdin,
     );
   const getStatus = async (index = 0) => AcmeStatusSchema.parse(await getCluster().replica(index).query('acme.get'));
@@ -159,7 +159,7 @@ describe.skipIf(!hasAcmePrograms)('ACME certificates', { timeout: 2 * TIMEOUT_MS
   it('creates a new account if the CA has lost the old one', async () => {
     await pebble.stop();
     pebble = await servers.startPebble(14_000);
-    expectSuccess('renew', await acme('renew'));
+    expectSuccess('renew', await certificate('acme --renew'));
     await waitUntilServed(`n2.${zone}`);
   });
 
@@ -190,7 +190,7 @@ describe.skipIf(!hasAcmePrograms)('ACME certificates', { timeout: 2 * TIMEOUT_MS
     expect([...seen].join()).toMatch(/register.*certonly/s);
     await expect(once(connectTcp(challengePort, cluster.replica(1).address.host), 'connect')).rejects.toThrow();
 
-    const exported = expectSuccess('show', await acme('show -o yaml')).stdout;
+    const exported = expectSuccess('show', await certificate('show --acme -o yaml')).stdout;
     const visible = [
       ...seen,
       exported,
@@ -216,7 +216,7 @@ describe.skipIf(!hasAcmePrograms)('ACME certificates', { timeout: 2 * TIMEOUT_MS
     await until('the rotation', async () => !(await listKeyIds()).has(oldKey));
 
     const before = (await getStatus()).certificate?.fingerprint;
-    expectSuccess('renew', await acme('renew --no-wait'));
+    expectSuccess('renew', await certificate('acme --renew --no-wait'));
     const isOrdering = ({ dataDir }: Replica) => listCertbotArguments(dataDir).join().includes('certonly');
     const victim = await until('an order', () => cluster.replicas.find(isOrdering));
     await victim.killAll();
@@ -253,7 +253,7 @@ describe.skipIf(!hasAcmePrograms)('ACME certificates', { timeout: 2 * TIMEOUT_MS
       async () => (await handshake(cluster.replica(2), `n1.${zone}`, pebble.rootPem)) !== first,
     );
 
-    expectSuccess('delete', await acme('delete --yes'));
+    expectSuccess('delete', await certificate('delete --acme --yes'));
     for (const replica of cluster.replicas) {
       await until('the copy to be deleted', () => !existsSync(path.join(replica.dataDir, 'pki/acme.json')));
       await expect(handshake(replica, `n1.${zone}`, pebble.rootPem)).rejects.toThrow(/self.signed|issuer/);

@@ -94,7 +94,7 @@ describe('the key-value store and diagnostics', () => {
     ]);
     // The other replicas keep the history of the stopped one.
     await expect
-      .poll(() => runCli(0, 'metrics --span 30d'), { timeout: 20_000 })
+      .poll(() => runCli(0, 'host history --all --span 30d'), { timeout: 20_000 })
       .toMatch(/60 steps of 12h[\s\S]*Available memory +quorate-0 .*·[▁-█]+\n +quorate-1 .*\n +quorate-2 .*·[▁-█]+\n/);
     getCluster().replica(2).start();
     await Promise.all([

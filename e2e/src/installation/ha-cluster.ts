@@ -61,7 +61,7 @@ const upgrade = async (cluster: StorageCluster, packages: string): Promise<strin
   await runOnEach(members, 'systemctl stop quorated && dpkg -i /root/packages/*.deb');
   await runOnEach(members, 'systemctl start quorated');
   await runOnEach(members, `cat /root/packages/*.deb | sha256sum > ${CHECKSUM_FILE}`);
-  return api.quorate('version');
+  return api.quorate('--version');
 };
 
 /** Installs new hosts. Reused hosts are started instead, and get the packages if they have other ones. */

@@ -88,7 +88,8 @@ test('all replicas serve an uploaded certificate until it is deleted', async ({ 
   });
 
   await test.step('replace it with the CLI, and store no secret in plain text', async () => {
-    const cli = (...args: string[]) => cluster.replica(1).quorate(['certificate', ...args], { stdin: `${PASSWORD}\n` });
+    const cli = (...args: string[]) =>
+      cluster.replica(1).quorate(['cluster', 'certificate', ...args], { stdin: `${PASSWORD}\n` });
     const before = expectSuccess('show', await cli('show')).stdout;
     expect((await cli('upload', file('ec.crt'), file('rsa.key'))).stderr).toContain('does not match');
     expect((await cli('show')).stdout).toBe(before);

@@ -129,7 +129,7 @@ test.describe('restoring individual records', () => {
 
   test('previews, applies and undoes a restore with the CLI', async ({ cluster }) => {
     const replica = cluster.replica(0);
-    const runBackupCommand = (...args: string[]) => replica.quorate(['backup', ...args]);
+    const runBackupCommand = (...args: string[]) => replica.quorate(['cluster', 'backup', ...args]);
     const plan = await runBackupCommand(
       'restore-records',
       backupName,
@@ -146,8 +146,11 @@ test.describe('restoring individual records', () => {
     expectSuccess('quorate cluster backup restore-records', restoreResult);
     await call(cluster, 'GET', '/v1/schedules/gone', 200);
     const id = /undo-records ([0-9a-f]{32})/.exec(restoreResult.stdout)?.[1] ?? '';
-    expect((await runBackupCommand('undo-records')).stdout).toContain(id);
-    expectSuccess('quorate cluster backup restore-records --undo', await runBackupCommand('undo-records', id));
+    expect((await runBackupCommand('restore-records', '--undo')).stdout).toContain(id);
+    expectSuccess(
+      'quorate cluster backup restore-records --undo',
+      await runBackupCommand('restore-records', '--undo', id),
+    );
     await call(cluster, 'GET', '/v1/schedules/gone', 404);
   });
 
