@@ -283,10 +283,8 @@ test.describe('the Cluster backups page', () => {
     await expect(page.getByText('Cluster backups are failing on quorate-0')).toHaveCount(0, uiWait);
   });
 
-  test('shows a backup summary on the Overview page', async ({ page, backups, problems }) => {
-    await backups.goTo('/');
+  test('shows the age of the latest verified backup', async ({ backups, problems }) => {
     await expect(backups.tile('Latest verified')).toContainText('old', uiWait);
-    await saveScreenshot(page, 'backups-glance');
     // The rejected import and the missing directory caused the expected HTTP errors.
     expect(problems.filter((text) => !/status of (4\d\d|500)/.test(text))).toEqual([]);
   });

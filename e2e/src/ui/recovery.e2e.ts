@@ -84,7 +84,7 @@ test.describe('quorum recovery in the dashboard', () => {
     await saveScreenshot(page, 'recovery-away-light');
     survivor(cluster).start();
     await expect(
-      page.getByRole('status').filter({ hasText: 'quorate-0 is running as a single-replica cluster' }),
+      page.getByRole('status').filter({ hasText: 'quorate-0 is running as a single-host cluster' }),
     ).toBeVisible({ timeout: RECOVERY_TIMEOUT_MS });
     await expect(steps(page)).toContainText('Done');
     await saveScreenshot(page, 'recovery-done-light');

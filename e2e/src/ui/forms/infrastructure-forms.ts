@@ -63,7 +63,7 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
     prepare: (replica) => createIsoImage(replica, 'installer'),
     path: '/images',
     open: byMenu('installer', 'Copy to a host…'),
-    fields: { Node: NODE },
+    fields: { Host: NODE },
     submit: 'Copy image',
     procedure: 'images.copy',
   },

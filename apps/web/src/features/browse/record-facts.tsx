@@ -11,8 +11,7 @@ export const RecordFacts = ({ record }: { readonly record: RecordHead }) => (
     <Fact name="Modified at revision">{formatCount(record.modRevision)}</Fact>
     {record.isLeased && (
       <Fact name="Lease" wide>
-        This record is attached to an etcd lease and is deleted when the lease expires. The value shown is from the time
-        of the backup.
+        This record is temporary, and is deleted when it expires. The value shown is from the time of the backup.
       </Fact>
     )}
   </dl>

@@ -14,7 +14,7 @@ export const RecoveryResult = ({ status }: { readonly status: RecoveryStatus }) 
       <Notice
         tone={lostForMs === null ? 'ok' : 'info'}
         role="status"
-        title={lostForMs === null ? `${name} is running as a single-replica cluster` : `${name} is starting`}
+        title={lostForMs === null ? `${name} is running as a single-host cluster` : `${name} is starting`}
       >
         <p className="text-soft">
           The cluster cannot tolerate a failure now.{' '}

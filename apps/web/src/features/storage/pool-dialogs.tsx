@@ -168,7 +168,7 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
         <Notice tone="warning" title="This pool cannot store VM backups">
           <p>
             Root could delete backups on these hosts, which are not trusted: {formatList(untrustedNodes)}. If the pool
-            already holds backups, you can add such a host only after you select “Trust with backups” for it on the
+            already holds backups, you can add such a host only after you select “Allow backup access” for it on the
             Hosts page.
           </p>
         </Notice>

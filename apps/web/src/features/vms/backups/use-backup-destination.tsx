@@ -67,7 +67,7 @@ export const DestinationField = ({ destinations, isLoading, find }: ReturnType<t
         <Notice tone="warning" title="This destination cannot store backups">
           <p>
             Root could delete the backups on these hosts, which are not trusted: {formatList([...exposedTo])}. Choose
-            another destination. An administrator can also select “Trust with backups” for a host on the Hosts page, or
+            another destination. An administrator can also select “Allow backup access” for a host on the Hosts page, or
             restrict a shared pool to trusted hosts.
           </p>
         </Notice>
