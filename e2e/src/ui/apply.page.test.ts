@@ -1,11 +1,11 @@
-/** Tests the Apply manifest page in Chromium. The fake replica returns the plans and rounds that each test sets. */
+/** Tests the Apply manifest page in Chromium. Each test sets the plans and the rounds that the replica returns. */
 
 import { expect, type Page } from '@playwright/test';
-import type { ApplyManifestInput, ManifestPlan, ManifestRound, PlannedResource } from '@quorate/core/api/manifests';
+import type { ManifestPlan, ManifestRound, PlannedResource } from '@quorate/core/api/manifests';
 import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
 
 const MANIFEST = 'apiVersion: quorate/v1\nkind: VM\nmetadata:\n  name: web1\nspec:\n  memory: 2GiB\n';
 const UPDATE: PlannedResource = {
@@ -32,21 +32,16 @@ const applyButton = (page: Page) => page.getByRole('button', { name: 'Apply', ex
 test.describe('the Apply manifest page', () => {
   let plan: ManifestPlan;
   let round: Omit<ManifestRound, 'submitted'>;
-  let rounds: ApplyManifestInput[];
+  let rounds: { readonly submitted?: unknown }[];
   const submitted = [{ resource: 'VM web1', steps: ['vms.update'], jobId: null }];
-  test.use({
-    replicaOptions: {
-      services: ({ manifests }) => ({
-        manifests: {
-          export: (input, request) => manifests.export({ name: 'web1', ...input }, request),
-          plan: async () => plan,
-          apply: async (input) => {
-            rounds.push(input);
-            return { ...round, submitted };
-          },
-        },
-      }),
-    },
+  test.use({ replicaOptions: { runsVms: true } });
+  test.beforeAll(async ({ replica }) => {
+    await replica.createVm('web1');
+    await replica.patch('manifests.plan', () => plan);
+    await replica.patch('manifests.applyRound', (_, input) => {
+      rounds.push(input);
+      return { ...round, submitted };
+    });
   });
   test.beforeEach(() => {
     plan = { resources: [UPDATE], problems: [] };

@@ -1,5 +1,5 @@
 /**
- * Security tests for the public listener, run in Chromium against a fake replica: cross-site requests, stolen or
+ * Security tests for the public listener, run in Chromium against a simulated cluster: cross-site requests, stolen or
  * replayed cookies, oversized or malformed bodies, and markup in names. Each must be rejected with an error code or
  * displayed as plain text, without side effects.
  */
@@ -10,7 +10,7 @@ import { type HttpResponse, parseJsonBody } from '../harness/http';
 import { expectStatus } from '../harness/operator';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createSignInPage } from '../pages/sign-in-page';
-import { type TestReplica, test } from './testing/page-fixtures';
+import { type TestReplica, test } from './testing/simulated-fixtures';
 
 /**
  * A name that creates an `<img>` element if the dashboard does not escape it. It also contains non-ASCII characters.
@@ -19,7 +19,6 @@ const MARKUP = '<img src=x onerror="document.title=1"> & Ünï 木 \u{1F511}';
 
 test.describe('malicious input', () => {
   test.describe.configure({ mode: 'serial' });
-  test.use({ replicaOptions: { voters: 1, hasSampleData: false } });
   let attackerServer: Server;
 
   test.beforeAll(async () => {
@@ -164,7 +163,7 @@ test.describe('malicious input', () => {
     await post('/v1/api-tokens', { name: MARKUP, role: 'viewer' });
     await createSignInPage(page).signIn(replica.url, replica.administrator);
     await expect(createDashboardPage(page).tolerance).toBeVisible();
-    for (const path of ['/?show=tokens', '/add-host', '/access', '/access?tab=tokens', '/events?tab=audit']) {
+    for (const path of ['/control-plane', '/access', '/events']) {
       await page.goto(`${replica.url}${path}`);
       await expect(page.getByRole('heading', { level: 1 })).toBeVisible();
       if (!path.startsWith('/events')) await expect(page.getByText(MARKUP).first()).toBeVisible();

@@ -1,13 +1,13 @@
 /**
  * Tests that the dashboard loads a JavaScript chunk from another replica if its origin replica does not serve the
- * chunk. The tests run against a fake replica, and intercept the request to simulate a frozen replica (the request
+ * chunk. The tests run against a simulated cluster, and intercept the request to simulate a frozen replica (the request
  * hangs) or a dead replica (the connection is refused).
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, type Page, type Route } from '@playwright/test';
 import { repoRoot } from '../harness/paths';
-import { type TestReplica, test } from './testing/page-fixtures';
+import { type TestReplica, test } from './testing/simulated-fixtures';
 
 /** Returns the file name of the built chunk that contains the "Create job" dialog, found by the dialog's text. */
 const findDialogChunk = (): string => {
@@ -24,6 +24,8 @@ const hang = (): void => undefined;
 const refuseConnection = (route: Route): Promise<void> => route.abort('connectionrefused');
 
 test.describe('loading a chunk when the origin replica does not respond', { tag: '@extended' }, () => {
+  test.use({ replicaOptions: { replicas: 3 } });
+
   /** Opens the Jobs page, and passes requests for the dialog's chunk from `origin` (a URL or glob) to `handler`. */
   const openJobs = async (
     page: Page,
@@ -54,7 +56,7 @@ test.describe('loading a chunk when the origin replica does not respond', { tag:
       );
       await clickCreateJob(page);
       await expect(dialog(page)).toBeVisible();
-      expect(new URL((await fallbackRequest).url()).hostname).toMatch(/^quorate-\d\.localhost$/);
+      expect(replica.urls.slice(1, 3)).toContain(new URL((await fallbackRequest).url()).origin);
     });
   }
 

@@ -6,7 +6,7 @@
 import { expect } from '@playwright/test';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
 
 test.describe('the documentation pages', { tag: '@extended' }, () => {
   for (const [docsPath, heading] of [

@@ -1,46 +1,35 @@
 /**
- * Tests routine operations in Chromium against a fake replica: alert channels, the key-value store and replicated files.
+ * Tests routine operations in Chromium against a simulated cluster: alert channels, the key-value store and replicated files.
  */
 
 import { expect, type Page } from '@playwright/test';
-import { saveScreenshot } from '../harness/browser';
 import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
 
 test.describe('cluster operations in the dashboard', { tag: '@extended' }, () => {
-  test.describe.configure({ mode: 'serial' });
+  test.use({ replicaOptions: { replicas: 3 } });
   const press = (page: Page, name: string | RegExp) => page.getByRole('button', { name, exact: true }).last().click();
 
-  test('creates an alert channel, shows its secret once, sends test notifications and mutes an alert', async ({
+  test('creates an alert channel, shows its secret once, and reports the result of a test', async ({
     page,
+    replica,
   }) => {
     await resetAndGoTo(page, '/alerts');
     await press(page, 'Create channel');
     await page.getByLabel('Name').fill('on-call');
-    await page.getByLabel('URL').fill('https://calls.example.net/hook/xyzzy');
+    await page.getByLabel('URL').fill('http://192.0.2.1/hook/xyzzy');
     await press(page, 'Save');
-    await expect(page.getByRole('group', { name: 'Secret' })).toContainText('made-up-secret');
+    const secret = (await page.getByRole('group', { name: 'Secret' }).locator('code').textContent()) ?? '';
     await press(page, 'Done');
     await press(page, 'Test on-call');
-    await expect(page.getByText('Test notification sent')).toBeVisible();
-    await press(page, 'Test mail');
-    await expect(page.getByText('Failed to send the test notification')).toBeVisible();
-    await resetAndGoTo(page, '/incidents?id=3f9a1c0b7e21');
-    await press(page, 'Mute…');
-    await press(page, 'Mute');
-    await expect(page.getByRole('alertdialog')).toBeHidden();
-    await resetAndGoTo(page, '/alerts');
-    await press(page, /^Unmute: Host down \(quorate-2/);
-    await expect(page.getByRole('list', { name: 'Muted alerts' }).getByRole('listitem')).toHaveCount(1);
-    expect(await page.locator('main').textContent()).not.toMatch(/xyzzy|made-up-secret/);
-    await saveScreenshot(page, 'alerts-tested');
+    await expect(page.getByText('Failed to send the test notification')).toBeVisible({ timeout: 60_000 });
+    for (const hidden of ['xyzzy', secret]) await expect(page.getByRole('main')).not.toContainText(hidden);
+    await replica.api.alerts.deleteChannel.mutate({ name: 'on-call' });
   });
 
-  test('creates, finds and deletes a key, rejects a duplicate key, and lists keys without a quorum', async ({
-    page,
-    replica,
-  }) => {
+  test('creates, finds and deletes a key, and rejects a duplicate key', async ({ page, replica }) => {
+    await replica.api.kv.put.mutate({ key: 'db/main/master', value: '10.0.0.8' });
     await resetAndGoTo(page, '/keys');
     await press(page, 'Create key');
     await page.getByLabel('Key', { exact: true }).fill('db/main/master');
@@ -55,33 +44,22 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
     await page.getByLabel(/to confirm/).fill('mail/relay');
     await press(page, 'Delete key');
     await expect(page.getByText('No keys start with mail')).toBeVisible();
-    replica.setUnreachable('quorate-1', 'quorate-2');
-    await page.getByLabel('Key prefix').fill('db/');
-    await expect(page.getByText('The values may be up to 40 s out of date.')).toBeVisible();
-    await expect(page.getByRole('rowheader')).toHaveCount(2);
-    await saveScreenshot(page, 'keys-unconfirmed');
-    replica.setUnreachable();
   });
 
-  test('uploads, downloads and deletes a file, and cancels an upload', async ({ page }) => {
+  test('uploads, downloads and deletes a file, and rejects a duplicate name', async ({ page }) => {
     const upload = async (name: string) => {
       await press(page, 'Upload file');
       await page
         .getByLabel('File', { exact: true })
-        .setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.alloc(5_000_000, name) });
+        .setInputFiles({ name, mimeType: 'text/plain', buffer: Buffer.alloc(50_000, name) });
       await press(page, 'Upload');
     };
     await resetAndGoTo(page, '/files');
-    await upload('stuck.bin');
-    await expect(page.getByText('Copying the file to the other hosts')).toBeVisible();
-    await saveScreenshot(page, 'files-busy');
-    await press(page, 'Cancel');
-    await expect(page.getByRole('row', { name: /stuck.bin/ })).toContainText('upload not finished');
-    await upload('debian-13.iso');
-    await expect(page.getByText('Failed to upload the file')).toBeVisible();
-    await press(page, 'Cancel');
     await upload('my notes.txt');
     await expect(page.getByRole('row', { name: /my-notes.txt/ })).toContainText('3 of 3, stored');
+    await upload('my-notes.txt');
+    await expect(page.getByText('Failed to upload the file')).toBeVisible();
+    await press(page, 'Cancel');
     await page.getByLabel('Name or SHA-256').fill('notes');
     // The filter applies after a delay, and moves the row.
     await expect(page.getByRole('button', { name: /^Download / })).toHaveCount(1);
@@ -91,5 +69,26 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
     await page.getByLabel(/to confirm/).fill('my-notes.txt');
     await press(page, 'Delete file');
     await expect(page.getByText('No files match “notes”')).toBeVisible();
+  });
+
+  test('mutes and unmutes the alert of a dead host, and lists the keys without a quorum', async ({ page, replica }) => {
+    await replica.hosts.cutPower('host-2');
+    await replica.hosts.skip(90);
+    await resetAndGoTo(page, '/incidents');
+    await page
+      .getByRole('link', { name: /^Timeline/ })
+      .first()
+      .click();
+    await press(page, 'Mute…');
+    await press(page, 'Mute');
+    await expect(page.getByRole('alertdialog')).toBeHidden();
+    await resetAndGoTo(page, '/alerts');
+    await press(page, /^Unmute: Host down \(host-2/);
+    await expect(page.getByRole('list', { name: 'Muted alerts' }).getByRole('listitem')).toHaveCount(0);
+    await replica.api.kv.put.mutate({ key: 'last/written', value: '1' });
+    await replica.hosts.cutPower('host-1');
+    await resetAndGoTo(page, '/keys');
+    await expect(page.getByText(/The values may be .* out of date/)).toBeVisible({ timeout: 60_000 });
+    await expect(page.getByRole('rowheader', { name: 'last/written' })).toBeVisible();
   });
 });

@@ -1,5 +1,5 @@
 /**
- * Runs the same checks on every dashboard page, in Chromium against a fake replica with sample data: as an
+ * Runs the same checks on every dashboard page, in Chromium against a simulated cluster with untidy data: as an
  * administrator, as a viewer and without a quorum. Also tests the sign-in, setup and "not found" pages.
  */
 
@@ -10,20 +10,33 @@ import { expectAccessible } from '../pages/expect-accessible';
 import { expectAccessibleAndResponsive, expectLoaded, expectTabOrder } from '../pages/page-assertions';
 import { openPageByShortcut } from '../pages/shortcuts';
 import { createSignInPage } from '../pages/sign-in-page';
-import { type TestReplica, test } from './testing/page-fixtures';
+import { addOtherResources } from './testing/other-resources';
+import { test } from './testing/simulated-fixtures';
 
 /** A time zone whose offset from UTC is not a whole number of hours. */
 const TIME_ZONE = 'Asia/Kathmandu';
 const NEW_PASSWORD = 'seven ferries at midnight';
+/** The pages of what only the untidy cluster has. */
+const UNTIDY_PAGES: readonly PageSpec[] = [
+  {
+    name: 'vm-long-name',
+    path: '/vms?name=customer-portal-staging-eu-central-blue7',
+    heading: /^customer-/,
+    title: /^customer-/,
+  },
+  { name: 'vm-of-dead-host', path: '/vms?name=legacy-erp', heading: /^legacy-erp$/, title: /^legacy-erp · / },
+  { name: 'host-dead', path: '/hosts?name=host-3', heading: /^host-3$/, title: /^host-3 · / },
+];
 const MAIN_PAGES = ALL_PAGES.filter(({ path }) => ['/', '/vms', '/jobs'].includes(path));
 
 test.describe('every page of the dashboard', () => {
-  test.use({ timezoneId: TIME_ZONE });
+  test.use({ timezoneId: TIME_ZONE, replicaOptions: { sampleData: 'untidy' } });
+  test.beforeAll(({ replica }) => addOtherResources(replica));
 
   const expectHeading = (page: Page, { heading }: PageSpec): Promise<void> =>
     expect(page.getByRole('heading', { level: 1, name: heading })).toBeVisible();
 
-  for (const spec of ALL_PAGES) {
+  for (const spec of [...ALL_PAGES, ...UNTIDY_PAGES]) {
     test(`${spec.name}: opens without errors`, async ({ page, problems }) => {
       const problemCount = problems.length;
       await resetAndGoTo(page, spec.path);
@@ -39,7 +52,7 @@ test.describe('every page of the dashboard', () => {
     });
   }
 
-  for (const spec of ALL_PAGES) {
+  for (const spec of [...ALL_PAGES, ...UNTIDY_PAGES]) {
     test(`${spec.name}: is accessible in both themes, at every width and by keyboard`, { tag: '@extended' }, async ({
       page,
       problems,
@@ -48,6 +61,7 @@ test.describe('every page of the dashboard', () => {
       await resetAndGoTo(page, spec.path);
       await expectHeading(page, spec);
       await expectAccessibleAndResponsive(page, spec.name);
+      await expect.poll(() => listClippedTables(page), 'tables that hide the actions of their rows').toEqual([]);
       await expectTabOrder(page);
       expect(problems.slice(problemCount)).toEqual([]);
     });
@@ -64,7 +78,7 @@ test.describe('every page of the dashboard', () => {
     await expect(page.getByRole('heading', { level: 1, name: 'Certificates' })).toBeVisible();
     // The palette captures key presses until it has faded out.
     await expect(page.getByRole('combobox', { name: /^Search pages/ })).toHaveCount(0);
-    await openPageByShortcut(page, 'e', 'Events');
+    await openPageByShortcut(page, 'e', 'Log');
     await page.keyboard.press('?');
     await expect(page.getByRole('dialog', { name: 'Keyboard shortcuts' })).toBeVisible();
     await page.keyboard.press('Escape');
@@ -86,7 +100,9 @@ test.describe('every page of the dashboard', () => {
   });
 
   test('disables write actions for a viewer, and explains why', { tag: '@extended' }, async ({ openPage, replica }) => {
-    const { url, viewer } = replica;
+    const { url, api } = replica;
+    const { password } = await api.access.users.create.mutate({ userName: 'victor', role: 'viewer' });
+    const viewer = { name: 'victor', password: password ?? '' };
     const session = await openPage();
     await createSignInPage(session.page).signIn(url, viewer);
     await expect(session.page.getByRole('heading', { level: 1, name: 'Change your password' })).toBeVisible();
@@ -106,37 +122,6 @@ test.describe('every page of the dashboard', () => {
     expect(session.problems.slice(problemCount)).toEqual([]);
   });
 
-  const expectReadOnlyWithoutQuorum = async (
-    page: Page,
-    replica: TestReplica,
-    specs: readonly PageSpec[],
-  ): Promise<void> => {
-    const banner = page.getByRole('alert').filter({ hasText: 'No quorum: this host cannot reach the other hosts' });
-    await page.goto(replica.url);
-    await expect(createDashboardPage(page).streamStatus).toContainText('Live');
-    replica.setUnreachable('quorate-1', 'quorate-2');
-    await expect(banner).toBeVisible();
-    for (const spec of specs) {
-      await goTo(page, spec.path);
-      await expectHeading(page, spec);
-      await expect(banner).toBeVisible();
-      if (spec.writeAction) await expectDisabled(page, spec.writeAction.button, /quorum/);
-    }
-    await page.goto(replica.url);
-    await expect(banner).toBeVisible();
-    replica.setUnreachable();
-    await expect(banner).toHaveCount(0);
-    await expect(createDashboardPage(page).tolerance).toContainText('Survives 1 more failure');
-    await expect(page.getByRole('button', { name: 'Add replica' }).first()).toBeEnabled();
-  };
-
-  test('is read-only without a quorum, explains why, and recovers when the quorum returns', ({ page, replica }) =>
-    expectReadOnlyWithoutQuorum(page, replica, MAIN_PAGES));
-
-  test('is read-only on every page without a quorum', { tag: '@extended' }, ({ page, replica }) =>
-    expectReadOnlyWithoutQuorum(page, replica, ALL_PAGES),
-  );
-
   test('shows accessible sign-in and "not found" pages', { tag: '@extended' }, async ({ openPage, replica }) => {
     const session = await openPage();
     await session.page.goto(`${replica.url}/sign-in`);
@@ -151,10 +136,37 @@ test.describe('every page of the dashboard', () => {
     await expectAccessibleAndResponsive(session.page, 'not-found');
     expect(session.problems.filter((text) => !text.includes('404'))).toEqual([]);
   });
+
+  test('is read-only without a quorum, explains why, and recovers when the quorum returns', async ({
+    page,
+    replica,
+  }) => {
+    const banner = page.getByRole('alert').filter({ hasText: 'No quorum: this host cannot reach the other hosts' });
+    await page.goto(replica.url);
+    await expect(createDashboardPage(page).streamStatus).toContainText('Live');
+    await replica.hosts.cutPower('host-1', 'host-2');
+    await expect(banner).toBeVisible({ timeout: 60_000 });
+    for (const spec of ALL_PAGES) {
+      await goTo(page, spec.path);
+      await expectHeading(page, spec);
+      await expect(banner).toBeVisible();
+      if (spec.writeAction) await expectDisabled(page, spec.writeAction.button, /quorum/);
+    }
+    await page.goto(replica.url);
+    await expect(banner).toBeVisible();
+    await goTo(page, '/recovery');
+    await expect(page.getByRole('button', { name: 'Recover from host-0' })).toBeVisible({ timeout: 60_000 });
+    await expectAccessibleAndResponsive(page, 'recovery-lost');
+    await goTo(page, '/');
+    await replica.hosts.repair();
+    await expect(banner).toHaveCount(0);
+    await expect(createDashboardPage(page).tolerance).toContainText('Survives 1 more failure');
+    await expect(page.getByRole('button', { name: 'Add host' }).first()).toBeEnabled();
+  });
 });
 
 test.describe('the dashboard of a new cluster', () => {
-  test.use({ replicaOptions: { voters: 1, hasSampleData: false, isSetUp: false } });
+  test.use({ replicaOptions: { isSetUp: false } });
 
   test('creates the first administrator', async ({ openPage, replica }) => {
     const { page, problems } = await openPage();
@@ -162,7 +174,8 @@ test.describe('the dashboard of a new cluster', () => {
     await expect(page.getByRole('heading', { level: 1, name: 'Set up Quorate' })).toBeVisible();
     await expectAccessibleAndResponsive(page, 'set-up');
     await expectTabOrder(page);
-    await page.getByLabel('Setup secret').fill(replica.setupSecret);
+    const secret = await replica.hosts.readFile('host-0', '/var/lib/quorate/setup-secret');
+    await page.getByLabel('Setup secret').fill(secret.trim());
     await page.getByLabel('New password').fill(NEW_PASSWORD);
     await page.getByLabel('Confirm password').fill(NEW_PASSWORD);
     await page.getByRole('button', { name: 'Create administrator' }).click();
@@ -177,3 +190,13 @@ const expectDisabled = async (page: Page, name: RegExp, reason: RegExp): Promise
   await expect(button).toBeDisabled();
   await expect(button).toHaveAccessibleDescription(reason);
 };
+
+/** Returns the names of the tables with row actions that scroll horizontally. */
+const listClippedTables = (page: Page): Promise<string[]> =>
+  page
+    .locator('main section:has(> table [data-actions])')
+    .evaluateAll((sections) =>
+      sections
+        .filter(({ scrollWidth, clientWidth }) => scrollWidth > clientWidth)
+        .map((section) => section.ariaLabel ?? section.textContent.slice(0, 60)),
+    );

@@ -1,17 +1,17 @@
 /**
- * Tests the dashboard, the documentation and the CLI behind a reverse proxy. The proxy serves a fake replica under a
+ * Tests the dashboard, the documentation and the CLI behind a reverse proxy. The proxy serves a simulated cluster under a
  * path prefix, and strips the prefix before it forwards a request.
  */
 
 import { createServer, request, type Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect } from 'node:net';
 import { expect } from '@playwright/test';
 import { childEnv, executable } from '../harness/paths';
 import { runCommand } from '../harness/run-command';
 import { clickThrough } from '../pages/all-pages';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { createSignInPage } from '../pages/sign-in-page';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
 
 const PATH_PREFIX = '/quorate';
 
@@ -38,6 +38,14 @@ test.describe('behind a reverse proxy with a path prefix', { tag: '@extended' },
       upstreamRequest.on('error', () => outgoing.destroy());
       outgoing.on('close', () => upstreamRequest.destroy());
       return void incoming.pipe(upstreamRequest);
+    });
+    proxy.on('upgrade', ({ url = '', headers }, client) => {
+      client.on('error', () => undefined);
+      if (!url.startsWith(`${PATH_PREFIX}/`)) urlsOutsidePrefix.push(url);
+      const upstream = connect(Number(new URL(replica.url).port), '127.0.0.1').on('error', () => client.destroy());
+      const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
+      upstream.write(`GET ${url.slice(PATH_PREFIX.length)} HTTP/1.1\r\n${lines.join('')}\r\n`);
+      client.pipe(upstream).pipe(client);
     });
     await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
     proxyOrigin = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;

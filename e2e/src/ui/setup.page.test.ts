@@ -1,12 +1,14 @@
-/** Tests joining a cluster and recovering a site on the setup page, against a fake replica. */
+/** Tests joining a cluster and recovering a site on the setup page, against a simulated cluster. */
 import { expect } from '@playwright/test';
 import type { SetupStatus } from '@quorate/core/api/setup';
 import { AppError } from '@quorate/core/errors/app-error';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
 import { createSetupPage } from '../pages/setup-page';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
 
 const RUNNING: SetupStatus = { phase: 'running', lines: [], error: null };
+/** The patched procedures do not verify the secret. */
+const SECRET = 'the setup secret';
 const RECOVERY = {
   endpoint: 'https://s3.example.com',
   bucket: 'backups',
@@ -23,22 +25,18 @@ test.describe('the setup page', () => {
     statusError = null;
   });
   const recoveries: unknown[] = [];
-  test.use({
-    replicaOptions: {
-      voters: 1,
-      hasSampleData: false,
-      isSetUp: false,
-      services: ({ setup }) => ({
-        setup: {
-          ...setup,
-          recover: async (input) => {
-            recoveries.push(input);
-            return status;
-          },
-          status: async () => (statusError === null ? status : Promise.reject(statusError)),
-        },
-      }),
-    },
+  test.use({ replicaOptions: { isSetUp: false } });
+  test.beforeAll(async ({ replica }) => {
+    await replica.patch('setup.join', () => ({
+      name: 'host-0',
+      role: 'replica',
+      clusterUrl: 'https://192.0.2.1:8080',
+    }));
+    await replica.patch('setup.status', () => (statusError === null ? status : Promise.reject(statusError)));
+    await replica.patch('setup.recover', (_, input) => {
+      recoveries.push(input);
+      return status;
+    });
   });
 
   test('links to the cluster during a join, and returns to the form if the join fails', async ({
@@ -47,7 +45,7 @@ test.describe('the setup page', () => {
   }) => {
     const { page } = await openPage({ serviceWorkers: 'block' });
     status = RUNNING;
-    await createSetupPage(page).open(replica.url, replica.setupSecret, 'Join a cluster');
+    await createSetupPage(page).open(replica.url, SECRET, 'Join a cluster');
     await page.getByLabel('Invitation').fill('qri_example');
     await expectAccessibleAndResponsive(page, 'set-up-join');
     await page.getByRole('button', { name: 'Join cluster' }).click();
@@ -68,7 +66,7 @@ test.describe('the setup page', () => {
     const { page } = await openPage({ serviceWorkers: 'block' });
     const setupPage = createSetupPage(page);
     status = { ...RUNNING, lines: ['reading bucket backups', 'replaying the continuous backup'] };
-    await setupPage.open(replica.url, replica.setupSecret, 'Recover a site');
+    await setupPage.open(replica.url, SECRET, 'Recover a site');
     await setupPage.fillRecovery(RECOVERY);
     await page.getByRole('button', { name: 'Recover site' }).click();
     await expect(page.getByText('Confirm that the old hosts are off.')).toBeVisible();

@@ -1,10 +1,10 @@
-/** Tests sorting, the column chooser and the phone layout of tables, with the list of keys of a fake replica. */
+/** Tests sorting, the column chooser and the phone layout of tables, with the list of keys of a simulated cluster. */
 
 import { expect, type Page } from '@playwright/test';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessible } from '../pages/expect-accessible';
 import { DEFAULT_VIEWPORT } from '../pages/page-assertions';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
 
 const toEntry = (key: string, version: number, value = 'on') => ({
   key,
@@ -18,24 +18,17 @@ const sortBy = (page: Page, name: string) => getHeading(page, name).getByRole('b
 
 test.describe('tables', () => {
   let firstValue = 'on';
-  test.use({
-    replicaOptions: {
-      services: ({ kv }) => ({
-        kv: {
-          ...kv,
-          list: async ({ cursor }) => ({
-            entries: cursor
-              ? [toEntry('app3', 500)]
-              : [toEntry('app1', 20, firstValue), toEntry('app10', 100), toEntry('app2', 3)],
-            nextCursor: cursor ? null : 'app2',
-            count: 4,
-            usedBytes: 100,
-            quotaBytes: 1_000,
-          }),
-        },
-      }),
-    },
-  });
+  test.beforeAll(({ replica }) =>
+    replica.patch('kv.list', (_, input) => ({
+      entries: input?.cursor
+        ? [toEntry('app3', 500)]
+        : [toEntry('app1', 20, firstValue), toEntry('app10', 100), toEntry('app2', 3)],
+      nextCursor: input?.cursor ? null : 'app2',
+      count: 4,
+      usedBytes: 100,
+      quotaBytes: 1_000,
+    })),
+  );
 
   test('sort in both directions, return to the default order, and say when rows are missing', async ({ page }) => {
     await resetAndGoTo(page, '/keys');

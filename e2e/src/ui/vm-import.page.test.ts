@@ -1,20 +1,20 @@
-/** Tests the import wizard in Chromium against a fake replica, which uses the real plan and records the upload. */
+/** Tests the import wizard in Chromium on a simulated cluster. The simulator converts no disks, so the test records the upload. */
 
 import { createHash, randomBytes } from 'node:crypto';
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { Readable } from 'node:stream';
+import { gzipSync } from 'node:zlib';
 import { expect, type Page } from '@playwright/test';
 import type { Job } from '@quorate/core/api/jobs';
-import type { ImportVmInput } from '@quorate/core/api/vm-import';
 import { AppError } from '@quorate/core/errors/app-error';
+import { toProblem } from '@quorate/core/errors/problem';
 import { buildOvf, buildTar } from '@quorate/core/ova/testing/ovf-fixtures';
 import { decodeExtents } from '@quorate/core/vm-import/extents';
-import { planImportedHardware } from '@quorate/core/vm-import/plan';
 import { buildVma } from '@quorate/core/vm-import/testing/build-vma';
 import { buildDomain } from '@quorate/core/vm-import/testing/libvirt-fixtures';
 import type { VmImportState } from '@quorate/core/vms/import-confirmation';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
-import { test } from './testing/page-fixtures';
+import { test } from './testing/simulated-fixtures';
 
 const CONFIG = `name: Shop
 memory: 512
@@ -69,7 +69,9 @@ test.describe('the import wizard', () => {
     isWaiting: false,
     rejectsUploads: false,
     bootTest: undefined as VmImportState['bootTest'],
-    requests: [] as ImportVmInput[],
+    isSourceOff: false,
+    missingParts: [] as string[],
+    requests: [] as unknown[],
     received: {} as Record<string, Buffer>,
   });
   let state = createState();
@@ -77,49 +79,59 @@ test.describe('the import wizard', () => {
     state.job = { ...RUNNING_JOB, isCancelable: false, ...changes };
     return state.job;
   };
-  test.use({
-    replicaOptions: {
-      services: ({ vms, jobs }) => ({
-        jobs: {
-          ...jobs,
-          show: async (id) => ({ ...state.job, id }),
-          cancel: async () => finish({ phase: 'cancelled' }),
-        },
-        vms: {
-          ...vms,
-          get: async (name, signal) => {
-            const vm = await vms.get(name, signal);
-            const imported = vm.status.imported && { ...vm.status.imported, bootTest: state.bootTest };
-            return { ...vm, status: { ...vm.status, imported } };
-          },
-          decompressImport: async ({ content }) => ({
-            content: gunzipSync(Buffer.from(content, 'base64')).toString('base64'),
-          }),
-          planImport: async (input, context) => {
-            const target = { bridgeNetworks: [{ name: 'office', bridge: 'br0' }], describeMacHolder: () => undefined };
-            const { settings, ...planned } = planImportedHardware(input.hardware, input, target);
-            return { ...(await vms.planImport(input, context)), ...settings, ...planned };
-          },
-          import: (input, context) => {
-            state.requests.push(input);
-            return vms.import(input, context);
-          },
-          importStatus: async (name, signal) => {
-            if (state.job.phase !== 'running') throw new AppError('NOT_FOUND', { message: 'the import has ended' });
-            const status = await vms.importStatus(name, signal);
-            return state.isWaiting ? { ...status, position: { state: 'waiting' } } : status;
-          },
-          uploadImport: async (upload, signal) => {
-            if (state.rejectsUploads) throw new AppError('CONFLICT', { message: 'the node rejected the data' });
-            const chunks: Uint8Array[] = [];
-            const range = { start: 0, end: Number.MAX_SAFE_INTEGER };
-            for await (const { data } of decodeExtents(upload.body, range)) chunks.push(data);
-            state.received[upload.range.part] = Buffer.concat(chunks);
-            await vms.uploadImport(upload, signal);
-          },
-        },
-      }),
-    },
+  const getStatus = (name: string) => {
+    if (state.job.phase !== 'running') throw new AppError('NOT_FOUND', { message: 'the import has ended' });
+    const [part] = state.missingParts;
+    const receiving =
+      part === undefined ? ({ state: 'received' } as const) : ({ state: 'receiving', part, offset: 0 } as const);
+    const position = state.isWaiting ? ({ state: 'waiting' } as const) : receiving;
+    return { name, node: 'host-0', jobId: RUNNING_JOB.id, resumeKey: null, position, progress: null };
+  };
+  const receiveUpload = async (url: string, bytes: number[]) => {
+    if (state.rejectsUploads)
+      return {
+        status: 409,
+        body: toProblem(new AppError('CONFLICT', { message: 'the node rejected the data' }), 'id'),
+      };
+    const chunks: Uint8Array[] = [];
+    const range = { start: 0, end: Number.MAX_SAFE_INTEGER };
+    for await (const { data } of decodeExtents(Readable.from([Buffer.from(bytes)]), range)) chunks.push(data);
+    const { pathname, searchParams } = new URL(url, 'http://localhost');
+    state.received[searchParams.get('part') ?? ''] = Buffer.concat(chunks);
+    state.missingParts.shift();
+    return { status: 200, body: getStatus(pathname.split('/')[3] ?? '') };
+  };
+  test.use({ replicaOptions: { runsVms: true } });
+  test.beforeAll(async ({ replica, session: { page } }) => {
+    await replica.api.networks.create.mutate({ metadata: { name: 'office' }, spec: { type: 'bridge', bridge: 'br0' } });
+    await replica.patch('jobs.show', (real, { id }) => (id === RUNNING_JOB.id ? state.job : real()));
+    await replica.patch('jobs.cancel', () => finish({ phase: 'cancelled' }));
+    await replica.patch('vms.importStatus', (_, { name }) => getStatus(name));
+    await replica.patch('vms.import', async (_, input) => {
+      state.requests.push(input);
+      state.missingParts = (input.parts ?? []).map(({ id }) => id);
+      await replica.createVm(input.name, { powerState: 'stopped' });
+      return { name: input.name, node: 'host-0', jobId: RUNNING_JOB.id };
+    });
+    await replica.patch('vms.confirmImport', (_, { name }) => {
+      state.isSourceOff = true;
+      return { name, node: 'host-0', generation: 1, jobId: null };
+    });
+    await replica.patchEach('vms', (vm) => {
+      const { isSourceOff, bootTest } = state;
+      return { ...vm, status: { ...vm.status, imported: { isSourceOff, ...(bootTest && { bootTest }) } } };
+    });
+    // An upload is not a procedure, and Playwright's routes do not see the content of a Blob.
+    await page.exposeFunction('receiveUpload', receiveUpload);
+    await page.evaluate(() => {
+      const realFetch = window.fetch;
+      window.fetch = async (url, init) => {
+        if (!(init?.body instanceof Blob)) return realFetch(url, init);
+        const bytes = [...new Uint8Array(await init.body.arrayBuffer())];
+        const { status, body } = await Reflect.get(window, 'receiveUpload')(url, bytes);
+        return Response.json(body, { status });
+      };
+    });
   });
   test.beforeEach(() => {
     state = createState();

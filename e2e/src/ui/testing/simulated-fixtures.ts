@@ -4,7 +4,9 @@ import { lazy } from '@quorate/kit/lazy';
 import type { ServedOptions } from '../../../../sim/src/served/messages';
 import { type ServedCluster, startSimulator } from '../../../../sim/src/served/start-simulator';
 import { repoRoot } from '../../harness/paths';
-import { createPageTest } from './shared-page';
+import { type Clients, createPageTest } from './shared-page';
+
+export type TestReplica = ServedCluster & Clients;
 
 /** The tests of a worker share one simulator. */
 const getSimulator = lazy(() => startSimulator(path.join(repoRoot(), 'apps/web/out')));
