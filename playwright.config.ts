@@ -1,4 +1,4 @@
-// Defines the browser tests: dashboard pages against a fake replica, and the dashboard's drills on real clusters.
+// Defines the browser tests: dashboard pages on simulated clusters, and the dashboard's drills on real clusters.
 // Both use the build output and the host's Chromium. See e2e/README.md.
 import { defineConfig } from '@playwright/test';
 import { buildLaunchOptions, CONTEXT_OPTIONS, chromiumPath } from './e2e/src/harness/browser';

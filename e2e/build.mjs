@@ -35,14 +35,6 @@ const simulateProcesses = {
     })),
 };
 
-const APP_ERROR = '@quorate/core/errors/app-error';
-
-/** The files of core import `AppError` by a relative path, which `external` does not match. */
-const shareAppError = {
-  name: 'share-app-error',
-  setup: (bundler) => bundler.onResolve({ filter: /^\..*\/app-error$/ }, () => ({ path: APP_ERROR, external: true })),
-};
-
 if (entryFiles.length > 0) {
   await build({
     ...options,
@@ -58,15 +50,5 @@ if (entryFiles.length > 0) {
     ...options,
     entryPoints: ['../apps/agent/src/testing/simulated-nodes.ts'],
     plugins: [simulateProcesses],
-  });
-  // Page tests load this bundle, so that Playwright's workers do not each load hundreds of the daemon's source files.
-  await build({
-    ...options,
-    entryPoints: ['../apps/daemon/src/api/testing/fake-replica/fake-replica.ts'],
-    // Playwright would parse the large source map in every worker.
-    sourcemap: false,
-    // The replica must recognize an `AppError` that a test's service throws, so both use the same class.
-    external: [APP_ERROR],
-    plugins: [shareAppError],
   });
 }

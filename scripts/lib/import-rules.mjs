@@ -103,13 +103,8 @@ function checkWorkspaces(from, to, { target, typeOnly }) {
   if (from.allowedWorkspaces.includes(to.workspace)) return undefined;
   const isApiClient = ['web', 'cli', 'e2e'].includes(from.workspace);
   if (isApiClient && target === '@quorate/daemon/router' && typeOnly) return undefined;
-  if (from.workspace === 'e2e') {
-    // End-to-end tests use the built programs. Only the page tests run the daemon's API in their own process.
-    if (target === '@quorate/daemon/fake-replica' && from.inside.startsWith('ui/testing/')) return undefined;
-  } else if (from.isTest && from.workspace !== 'core') {
-    // Tests may use development dependencies. knip verifies that package.json lists them.
-    return undefined;
-  }
+  // Tests may use development dependencies, which knip checks. End-to-end tests use only the built programs.
+  if (from.isTest && from.workspace !== 'core' && from.workspace !== 'e2e') return undefined;
   const exception = isApiClient && to.workspace === 'daemon' ? ', except for types from @quorate/daemon/router' : '';
   return `${from.workspace} must not import ${to.workspace}${exception}`;
 }

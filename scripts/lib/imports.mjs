@@ -70,7 +70,6 @@ export function resolveImport({ from, target, has }) {
 /** The entries of the daemon's package.json that do not follow the pattern `./*`. */
 const NAMED_EXPORTS = {
   '@quorate/daemon/router': 'apps/daemon/src/api/router',
-  '@quorate/daemon/fake-replica': 'apps/daemon/src/api/testing/fake-replica/fake-replica',
 };
 
 function basePath(from, target) {

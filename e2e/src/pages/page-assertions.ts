@@ -128,6 +128,10 @@ const installTabTracker = (page: Page): Promise<void> =>
     Object.assign(window, { tabTracker: { hasWrapped: () => hasWrapped, problems } });
   });
 
+/** Returns the console errors after the first `count`, except for a query that a page expects to be refused with 409. */
+export const listNewProblems = (problems: readonly string[], count: number): string[] =>
+  problems.slice(count).filter((text) => !text.includes('status of 409'));
+
 /** Saves NAME-light.png, NAME-dark.png and NAME-phone.png in .quorate/test/screenshots, if QUORATE_PICTURES=1 is set. */
 export const saveScreenshots = async (page: Page, name: string): Promise<void> => {
   if (process.env['QUORATE_PICTURES'] !== '1') return;

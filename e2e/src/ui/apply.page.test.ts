@@ -37,6 +37,9 @@ test.describe('the Apply manifest page', () => {
   test.use({ replicaOptions: { runsVms: true } });
   test.beforeAll(async ({ replica }) => {
     await replica.createVm('web1');
+    // The set has a VM that the manifest keeps.
+    const exported = await replica.api.manifests.export.query({ name: 'web1' });
+    await replica.patch('manifests.export', (real, input) => (input?.set ? exported : real()));
     await replica.patch('manifests.plan', () => plan);
     await replica.patch('manifests.applyRound', (_, input) => {
       rounds.push(input);

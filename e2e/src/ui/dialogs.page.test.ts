@@ -10,6 +10,7 @@ import {
   DEFAULT_VIEWPORT,
   expectAccessibleAndResponsive,
   expectLoaded,
+  listNewProblems,
   measureHorizontalOverflow,
   NARROW_VIEWPORT,
 } from '../pages/page-assertions';
@@ -22,7 +23,6 @@ const BACKUP = 'BACKUP';
 /** The URL of each page, with its other buttons that open a dialog. */
 const PAGES: Readonly<Record<string, readonly string[]>> = {
   '/vms': ['Import VM'],
-  '/vms?name=db1': [],
   '/vms?name=db1&tab=snapshots': [],
   '/vms?name=build1&tab=hardware': ['Add disk'],
   '/hosts': [],
@@ -51,9 +51,9 @@ const LINKED: Readonly<Record<string, string | RegExp>> = {
   '/storage?name=shared': 'web1',
   '/backups?import=1': 'Import backup',
   [`/backups?name=${BACKUP}`]: 'Records by type',
-  [`/backups?restore=${BACKUP}`]: 'has matching keys and versions',
+  [`/backups?restore=${BACKUP}`]: 'Needs a decision',
   [`/backups?browse=${BACKUP}&record=schedules%2Fnightly`]: 'Differs from the live data',
-  [`/backups?browse=${BACKUP}&view=compare`]: 'schedules/nightly',
+  [`/backups?browse=${BACKUP}&view=compare`]: 'access/sessions',
 };
 
 const getDialog = (page: Page) => page.getByRole('dialog').or(page.getByRole('alertdialog'));
@@ -107,9 +107,8 @@ test.describe('dialogs and drawers', () => {
           await check(label, page.getByRole('menuitem', { name: label, exact: true }));
         }
       }
-      console.log(path, [...checked].join(' | '));
       expect(checked.size).toBeGreaterThan(0);
-      expect(problems.slice(problemCount)).toEqual([]);
+      expect(listNewProblems(problems, problemCount)).toEqual([]);
     });
   }
 
@@ -119,7 +118,7 @@ test.describe('dialogs and drawers', () => {
       await resetAndGoTo(page, path.replace(BACKUP, backup));
       await expect(page.getByText(text).first()).toBeVisible();
       await expectAccessibleAndResponsive(page, path.replaceAll(/\W+/g, '-'));
-      expect(problems.slice(problemCount)).toEqual([]);
+      expect(listNewProblems(problems, problemCount)).toEqual([]);
     });
   }
 

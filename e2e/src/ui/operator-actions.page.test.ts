@@ -37,12 +37,12 @@ test.describe('an operator', () => {
   test.afterEach(({ replica }) => replica.clearPatches());
 
   for (const [url, name, kind] of [
-    ['/hosts', 'host-1', 'nodes'],
+    ['/hosts?name=host-1&tab=configuration', 'host-1', 'nodes'],
     ['/storage', 'shared', 'pools'],
   ] as const)
     test(`edits the labels of ${name}`, async ({ page, replica }) => {
       await resetAndGoTo(page, url);
-      await selectAction(page, name, 'Edit labels…');
+      await (kind === 'nodes' ? button(page, 'Edit labels…').click() : selectAction(page, name, 'Edit labels…'));
       await page.getByRole('textbox', { name: 'Labels' }).fill('zone=a');
       await button(page, 'Save').click();
       await expect(page.getByRole('dialog')).toBeHidden();

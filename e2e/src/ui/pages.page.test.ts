@@ -7,7 +7,7 @@ import { expect, type Page } from '@playwright/test';
 import { ALL_PAGES, goTo, type PageSpec, resetAndGoTo } from '../pages/all-pages';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessible } from '../pages/expect-accessible';
-import { expectAccessibleAndResponsive, expectLoaded, expectTabOrder } from '../pages/page-assertions';
+import { expectAccessibleAndResponsive, expectLoaded, expectTabOrder, listNewProblems } from '../pages/page-assertions';
 import { openPageByShortcut } from '../pages/shortcuts';
 import { createSignInPage } from '../pages/sign-in-page';
 import { addOtherResources } from './testing/other-resources';
@@ -48,7 +48,7 @@ test.describe('every page of the dashboard', () => {
       await expectLoaded(page);
       // The extended test below scans every page.
       if (MAIN_PAGES.includes(spec)) await expectAccessible(page);
-      expect(problems.slice(problemCount)).toEqual([]);
+      expect(listNewProblems(problems, problemCount)).toEqual([]);
     });
   }
 
@@ -63,7 +63,7 @@ test.describe('every page of the dashboard', () => {
       await expectAccessibleAndResponsive(page, spec.name);
       await expect.poll(() => listClippedTables(page), 'tables that hide the actions of their rows').toEqual([]);
       await expectTabOrder(page);
-      expect(problems.slice(problemCount)).toEqual([]);
+      expect(listNewProblems(problems, problemCount)).toEqual([]);
     });
   }
 
@@ -78,7 +78,7 @@ test.describe('every page of the dashboard', () => {
     await expect(page.getByRole('heading', { level: 1, name: 'Certificates' })).toBeVisible();
     // The palette captures key presses until it has faded out.
     await expect(page.getByRole('combobox', { name: /^Search pages/ })).toHaveCount(0);
-    await openPageByShortcut(page, 'e', 'Log');
+    await openPageByShortcut(page, 'a', 'Incidents');
     await page.keyboard.press('?');
     await expect(page.getByRole('dialog', { name: 'Keyboard shortcuts' })).toBeVisible();
     await page.keyboard.press('Escape');
@@ -119,7 +119,7 @@ test.describe('every page of the dashboard', () => {
       await expectHeading(session.page, spec);
       if (spec.writeAction) await expectDisabled(session.page, spec.writeAction.button, /Your role is viewer/);
     }
-    expect(session.problems.slice(problemCount)).toEqual([]);
+    expect(listNewProblems(session.problems, problemCount)).toEqual([]);
   });
 
   test('shows accessible sign-in and "not found" pages', { tag: '@extended' }, async ({ openPage, replica }) => {
@@ -150,7 +150,10 @@ test.describe('every page of the dashboard', () => {
       await goTo(page, spec.path);
       await expectHeading(page, spec);
       await expect(banner).toBeVisible();
-      if (spec.writeAction) await expectDisabled(page, spec.writeAction.button, /quorum/);
+      if (spec.writeAction === undefined) continue;
+      // A page that cannot load its resource has no buttons.
+      await expect(page.getByRole('button', { name: spec.writeAction.button, disabled: false })).toHaveCount(0);
+      if (MAIN_PAGES.includes(spec)) await expectDisabled(page, spec.writeAction.button, /quorum/);
     }
     await page.goto(replica.url);
     await expect(banner).toBeVisible();

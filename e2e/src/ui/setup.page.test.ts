@@ -7,8 +7,6 @@ import { createSetupPage } from '../pages/setup-page';
 import { test } from './testing/simulated-fixtures';
 
 const RUNNING: SetupStatus = { phase: 'running', lines: [], error: null };
-/** The patched procedures do not verify the secret. */
-const SECRET = 'the setup secret';
 const RECOVERY = {
   endpoint: 'https://s3.example.com',
   bucket: 'backups',
@@ -19,6 +17,7 @@ const RECOVERY = {
 };
 
 test.describe('the setup page', () => {
+  let secret = '';
   let status = RUNNING;
   let statusError: AppError | null = null;
   test.afterEach(() => {
@@ -27,6 +26,7 @@ test.describe('the setup page', () => {
   const recoveries: unknown[] = [];
   test.use({ replicaOptions: { isSetUp: false } });
   test.beforeAll(async ({ replica }) => {
+    secret = (await replica.hosts.readFile('host-0', '/var/lib/quorate/setup-secret')).trim();
     await replica.patch('setup.join', () => ({
       name: 'host-0',
       role: 'replica',
@@ -45,7 +45,7 @@ test.describe('the setup page', () => {
   }) => {
     const { page } = await openPage({ serviceWorkers: 'block' });
     status = RUNNING;
-    await createSetupPage(page).open(replica.url, SECRET, 'Join a cluster');
+    await createSetupPage(page).open(replica.url, secret, 'Join a cluster');
     await page.getByLabel('Invitation').fill('qri_example');
     await expectAccessibleAndResponsive(page, 'set-up-join');
     await page.getByRole('button', { name: 'Join cluster' }).click();
@@ -66,7 +66,7 @@ test.describe('the setup page', () => {
     const { page } = await openPage({ serviceWorkers: 'block' });
     const setupPage = createSetupPage(page);
     status = { ...RUNNING, lines: ['reading bucket backups', 'replaying the continuous backup'] };
-    await setupPage.open(replica.url, SECRET, 'Recover a site');
+    await setupPage.open(replica.url, secret, 'Recover a site');
     await setupPage.fillRecovery(RECOVERY);
     await page.getByRole('button', { name: 'Recover site' }).click();
     await expect(page.getByText('Confirm that the old hosts are off.')).toBeVisible();

@@ -196,6 +196,31 @@ test.describe('backups in unusual states', () => {
       .toMatchObject([{ confirm: 'db1', deleteSnapshots: true, start: true, copyFirst: true }]);
   });
 
+  test('sends the options for the restore of a deleted VM', { tag: '@extended' }, async ({
+    page,
+    replica,
+    vmsPage,
+  }) => {
+    const as = 'customer-portal-staging-eu-central-blue7';
+    const inputs: unknown[] = [];
+    await replica.patch('vmBackups.restore', (_, input) => {
+      inputs.push(input);
+      return rejection();
+    });
+    for (const [option, expected] of [
+      [/^Restore without NICs/, { nics: [] }],
+      [/^Choose other networks/, { nics: expect.any(Array) }],
+      [/^Restore without high availability/, { ha: false }],
+      [/^Use a new ID/, { newIdentity: true }],
+    ] as const) {
+      await openRestore(page, as, 'As a copy');
+      await page.getByLabel('Name of the new VM').fill(as);
+      await page.getByRole('checkbox', { name: option }).check();
+      await vmsPage.press('Restore');
+      await expect.poll(() => inputs.splice(0)).toMatchObject([{ as, ...expected }]);
+    }
+  });
+
   test('browses the files in a backup, one page at a time', async ({ page, replica, vmsPage }) => {
     await replica.patch('vmBackups.get', () => BACKUP);
     await replica.patch('vmBackups.browse', (_, { path, cursor }) => {

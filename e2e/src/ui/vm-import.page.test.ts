@@ -2,13 +2,15 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
-import { gzipSync } from 'node:zlib';
+import { gunzipSync, gzipSync } from 'node:zlib';
 import { expect, type Page } from '@playwright/test';
 import type { Job } from '@quorate/core/api/jobs';
+import type { ImportVmInput } from '@quorate/core/api/vm-import';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toProblem } from '@quorate/core/errors/problem';
 import { buildOvf, buildTar } from '@quorate/core/ova/testing/ovf-fixtures';
 import { decodeExtents } from '@quorate/core/vm-import/extents';
+import { planImportedHardware } from '@quorate/core/vm-import/plan';
 import { buildVma } from '@quorate/core/vm-import/testing/build-vma';
 import { buildDomain } from '@quorate/core/vm-import/testing/libvirt-fixtures';
 import type { VmImportState } from '@quorate/core/vms/import-confirmation';
@@ -106,6 +108,16 @@ test.describe('the import wizard', () => {
     await replica.api.networks.create.mutate({ metadata: { name: 'office' }, spec: { type: 'bridge', bridge: 'br0' } });
     await replica.patch('jobs.show', (real, { id }) => (id === RUNNING_JOB.id ? state.job : real()));
     await replica.patch('jobs.cancel', () => finish({ phase: 'cancelled' }));
+    await replica.patch('vms.decompressImport', (_, { content }) => ({
+      content: gunzipSync(Buffer.from(content, 'base64')).toString('base64'),
+    }));
+    // The simulated host has no bridge, firmware or TPM, so the placement is left out of the plan.
+    await replica.patch('vms.planImport', (_, validated) => {
+      const input = validated as ImportVmInput;
+      const target = { bridgeNetworks: [{ name: 'office', bridge: 'br0' }], describeMacHolder: () => undefined };
+      const { settings, ...planned } = planImportedHardware(input.hardware, input, target);
+      return { name: input.name, node: 'host-0', pool: 'local', ha: input.ha ?? false, ...settings, ...planned };
+    });
     await replica.patch('vms.importStatus', (_, { name }) => getStatus(name));
     await replica.patch('vms.import', async (_, input) => {
       state.requests.push(input);

@@ -32,7 +32,11 @@ export const addOtherResources = async ({ api, finish, url, apiToken }: TestRepl
     await api.schedules.put.mutate({ name: schedule, timing: { cron: '0 3 29 2 *' }, job });
   const sha256 = createHash('sha256').update(DESCRIPTION).digest('hex');
   const headers = { authorization: `Bearer ${apiToken}`, 'content-type': 'application/octet-stream' };
-  const upload = await fetch(`${url}/v1/files/${name}.tar.gz/content?sha256=${sha256}`, { method: 'PUT', headers, body: DESCRIPTION });
+  const upload = await fetch(`${url}/v1/files/${name}.tar.gz/content?sha256=${sha256}`, {
+    method: 'PUT',
+    headers,
+    body: DESCRIPTION,
+  });
   if (!upload.ok) throw new Error(`the upload has failed: ${await upload.text()}`);
   await finish(api.backups.create.mutate({}));
   return (await api.backups.list.query({})).snapshots[0]?.name ?? '';

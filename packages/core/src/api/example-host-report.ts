@@ -1,7 +1,7 @@
 import { exampleNetworkReport } from '../hosts/network/example-report';
 import type { HostReport } from './host-service';
 
-/** Builds the report of a healthy host that is up to date, for tests and fake services. */
+/** Builds the report of a healthy host that is up to date, for tests. */
 export const exampleHostReport = (name: string): HostReport => ({
   disks: { problem: null, disks: [], mounts: [] },
   network: exampleNetworkReport(`10.0.0.${Number(/\d{1,2}$/.exec(name)?.[0] ?? 0) + 10}/24`),

@@ -1,16 +1,12 @@
 import { silentLogger } from '@quorate/kit/logger';
-import type { ApiServices } from '../../platform/rpc/services';
 import { createPublicServer, type PublicServerDeps } from '../http-server';
 
 export type ServedPublic = Awaited<ReturnType<typeof servePublic>>;
 
 /** Starts a public listener on a free port. By default it has no services, like a replica that is still starting. */
-export const servePublic = async ({
-  fake,
-  ...deps
-}: Partial<PublicServerDeps> & { readonly fake?: ApiServices } = {}) => {
+export const servePublic = async (deps: Partial<PublicServerDeps> = {}) => {
   const server = await createPublicServer({
-    services: () => fake ?? null,
+    services: () => null,
     logger: silentLogger,
     certificate: null,
     dashboardDir: null,
@@ -20,7 +16,6 @@ export const servePublic = async ({
   const { url } = await server.listen({ host: '127.0.23.1', port: 0 });
   return {
     url,
-    services: fake as import('./fake-services').FakeServices,
     close: () => server.close(),
     routes: server.routes,
   };

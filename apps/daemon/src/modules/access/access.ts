@@ -238,9 +238,3 @@ const createSetupSecretManager = (deps: SetupSecretDeps) => {
     },
   };
 };
-
-/** The part of the module that the API exposes. */
-export type AccessPorts = Pick<
-  AccessService,
-  'account' | 'apiTokens' | 'authenticate' | 'projectMembers' | 'session' | 'sessions' | 'users'
->;

@@ -1,4 +1,4 @@
-/** Builds network reports for tests and fake services. */
+/** Builds network reports for tests. */
 import type { HostLink, HostNetworkReport } from './report';
 
 /** Builds a NIC with a link and no address, unless `fields` says otherwise. */
