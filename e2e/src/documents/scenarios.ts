@@ -373,7 +373,7 @@ const upgrades: readonly Step[] = [
 const hostOperations: readonly Step[] = [
   ...threeReplicas,
   ...[0, 1, 2].map((host) => setUp(host, ': > /etc/apt/sources.list')),
-  run(0, 'quorate host maintenance quorate-1', { expectedOutput: /can be shut down/ }),
+  run(0, 'quorate host maintenance quorate-1 --reason', { expectedOutput: /can be shut down/ }),
   run(0, ['quorate host maintenance --end', 'quorate host update --check', 'quorate host update --list']),
   run(0, ['quorate host reboot', 'quorate host update --all', 'quorate task show host.update'], {
     expectedOutput: /up to date/,
