@@ -104,8 +104,8 @@ describe('the lab', () => {
     expect(stdout).toMatch(/2 VMs are not protected[\s\S]*quorate-2 is down/);
     const vms = await createVmHelpers(cluster.replica(0)).listVms();
     expect(vms.map(({ metadata, status }) => `${metadata.name} ${status.state} on ${status.node}`)).toEqual([
-      expect.stringMatching(/^demo-web-restored running on quorate-[01]$/),
       expect.stringMatching(/^demo-web running on quorate-[01]$/),
+      expect.stringMatching(/^demo-web-restored running on quorate-[01]$/),
       'demo-worker running on quorate-1',
     ]);
     await waitFor(async () => (await cluster.status(cluster.replica(0))).quorum.reachable === 2, {
