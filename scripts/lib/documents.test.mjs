@@ -11,7 +11,9 @@ const MAX_HAND_WRITTEN_WORDS = 90_000;
 const GENERATED_PAGES = [
   'docs/concepts/failure-scenarios.md',
   'docs/troubleshooting/README.md',
-  ...['access', 'api', 'cli', 'config', 'errors', 'exit-reasons', 'opentofu'].map((name) => `docs/reference/${name}.md`),
+  ...['access', 'api', 'cli', 'config', 'errors', 'exit-reasons', 'opentofu'].map(
+    (name) => `docs/reference/${name}.md`,
+  ),
 ];
 
 describe('the Markdown documents', () => {
