@@ -103,7 +103,8 @@ const installTabTracker = (page: Page): Promise<void> =>
     let hasWrapped = false;
     (document.activeElement as HTMLElement | null)?.blur();
     document.addEventListener('focusin', ({ target }) => {
-      if (!(target instanceof Element) || hasWrapped) return;
+      // An element gets the event again when the focus returns from the browser's own controls.
+      if (!(target instanceof Element) || hasWrapped || target === focused.at(-1)) return;
       if (focused.includes(target)) hasWrapped = true;
       else focused.push(target);
     });

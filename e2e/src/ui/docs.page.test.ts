@@ -4,6 +4,7 @@
  */
 
 import { expect } from '@playwright/test';
+import { goTo } from '../pages/all-pages';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
 import { test } from './testing/simulated-fixtures';
@@ -124,6 +125,7 @@ test.describe('the documentation pages', { tag: '@extended' }, () => {
       return new URL(popup.url());
     };
     expect((await openHelpLink(/^Help$/)).pathname).toBe('/docs/guides/monitoring');
-    expect((await openHelpLink(/^Documentation: /)).pathname).toMatch(/^\/docs\/\w/);
+    await goTo(page, '/recovery');
+    expect((await openHelpLink(/^About /)).pathname).toMatch(/^\/docs\/\w/);
   });
 });

@@ -27,7 +27,7 @@ test.describe('the structure of the dashboard', { tag: '@extended' }, () => {
   test('browses the latest cluster backup after one click', async ({ page, replica }) => {
     await replica.finish(replica.api.backups.create.mutate({}));
     await page.reload();
-    await link(page, 'Browse latest').click();
+    await link(page, 'Browse latest cluster backup').click();
     await expect(page.getByText(/^access\//).first()).toBeVisible();
   });
 

@@ -83,7 +83,7 @@ test.describe('cluster operations in the dashboard', { tag: '@extended' }, () =>
     await press(page, 'Mute');
     await expect(page.getByRole('alertdialog')).toBeHidden();
     await resetAndGoTo(page, '/alerts');
-    await press(page, /^Unmute: Host down \(host-2/);
+    await press(page, /^Unmute: .*host-2/);
     await expect(page.getByRole('list', { name: 'Muted alerts' }).getByRole('listitem')).toHaveCount(0);
     await replica.api.kv.put.mutate({ key: 'last/written', value: '1' });
     await replica.hosts.cutPower('host-1');

@@ -62,11 +62,11 @@ test.describe('behind a reverse proxy with a path prefix', { tag: '@extended' },
     const { page } = await openPage();
     await createSignInPage(page).signIn(`${proxyOrigin}${PATH_PREFIX}/`, replica.administrator);
     await createDashboardPage(page).tolerance.waitFor();
-    await clickThrough(page, 'Hosts', 'Replicas');
-    await page.getByRole('heading', { level: 1, name: 'Replicas' }).waitFor();
+    await clickThrough(page, 'Hosts', 'Control plane');
+    await page.getByRole('heading', { level: 1, name: 'Control plane' }).waitFor();
     expect(new URL(page.url()).pathname).toBe(`${PATH_PREFIX}/control-plane`);
     await page.reload();
-    await page.getByRole('heading', { level: 1, name: 'Replicas' }).waitFor();
+    await page.getByRole('heading', { level: 1, name: 'Control plane' }).waitFor();
     expect(urlsOutsidePrefix.filter((url) => url !== '/favicon.ico')).toEqual([]);
   });
 

@@ -5,7 +5,7 @@ import { Tag, TriangleAlert } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { Tooltip } from '../ui/tooltip';
 
-const ICON_BUTTON = '-my-1 inline-grid size-6 shrink-0 place-items-center rounded-full';
+const ICON_BUTTON = 'inline-grid size-6 shrink-0 place-items-center rounded-full sm:-my-1';
 
 /** Lays out its children in one line, except in the cards on a phone. */
 export const CellLine = ({ children }: { readonly children: ReactNode }) => (
@@ -20,10 +20,10 @@ export const CellWarning = ({ text }: { readonly text: string | null | undefined
     <Tooltip text={text} opensOnClick>
       <button
         type="button"
-        className="-my-1 inline-flex min-h-6 max-w-44 min-w-0 items-center gap-1 text-left text-xs text-warning"
+        className="inline-flex min-h-6 max-w-44 min-w-0 items-center gap-1 text-left text-xs text-warning sm:-my-1"
       >
         <TriangleAlert aria-hidden className="size-3.5 shrink-0" />
-        <span className="truncate">{text}</span>
+        <span className="max-sm:line-clamp-3 sm:truncate">{text}</span>
       </button>
     </Tooltip>
   ) : null;
