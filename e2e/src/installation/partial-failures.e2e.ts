@@ -190,7 +190,7 @@ const survive = async (title: string, roles: Roles, shownIds: Set<string>): Prom
     if (getCause !== null) expect(await listCauses()).toEqual([getCause(roles)]);
     if (process.env['QUORATE_PICTURES'] === '1') {
       const page = await openDashboard(witness.host, `https://${witness.host.address}:8080/`);
-      await page.getByRole('region', { name: 'If a host fails' }).getByRole('listitem').first().waitFor();
+      await page.getByRole('table', { name: 'Hosts' }).waitFor();
       await saveScreenshot(page, `partial-failure-${title.replaceAll(' ', '-')}`);
     }
     expect(listGuestProcesses(undisturbed)).toEqual(expect.arrayContaining(processes));

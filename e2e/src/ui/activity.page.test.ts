@@ -68,7 +68,7 @@ test.describe('activity', () => {
     await run('wiki hard', 'wiki: Hardware');
     await expect(page).toHaveURL(/name=wiki&tab=hardware/);
     await run('wiki reboot', 'wiki: Reboot…');
-    await expect(page.getByRole('alertdialog')).toContainText('Reboot wiki');
+    await expect(page.getByRole('dialog', { name: 'Reboot wiki?' })).toBeVisible();
     await page.keyboard.press('Escape');
     await expect(page).not.toHaveURL(/do=/);
   });

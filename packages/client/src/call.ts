@@ -209,7 +209,7 @@ const noReplicaError = (selector: ReplicaSelector, lastError: AppError): AppErro
     .state()
     .endpoints.map(({ url, name, failure }) => `${name ?? url} (${describeReason(failure?.reason)})`);
   return new AppError('DAEMON_UNREACHABLE', {
-    message: `cannot reach any replica: ${failures.join(', ')}`,
+    message: `cannot reach any host: ${failures.join(', ')}`,
     cause: lastError,
     data: lastError.data,
   });

@@ -1,5 +1,9 @@
+import { toClientError } from '@quorate/client/client-error';
 import { MutationCache, QueryCache, QueryClient } from '@tanstack/react-query';
 import { type ApiFailure, toApiFailure } from './api-failure';
+
+/** Returns true if a request ended only because the client switched to another replica, which is not a failure. */
+const wasSwitched = (error: unknown): boolean => toClientError(error).data.reason === 'left';
 
 /**
  * Creates the query cache for one session. `onFailure` is called for every failed call, and the calling component still
@@ -16,8 +20,8 @@ export const createQueryClient = ({
     mutationCache: new MutationCache({ onError }),
     defaultOptions: {
       // Quorate often runs on networks without internet access, where the browser reports that it is offline. Retries
-      // are disabled because the API client does its own.
-      queries: { networkMode: 'always', retry: false },
+      // are left to the API client.
+      queries: { networkMode: 'always', retry: (_count, error) => wasSwitched(error) },
       mutations: { networkMode: 'always', retry: false },
     },
   });

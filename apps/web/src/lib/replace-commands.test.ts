@@ -10,6 +10,7 @@ it.each([
     'Create a kit on the Recovery page or with "quorate cluster recovery-kit create".',
     'Create a kit on the Recovery page.',
   ],
+  ['Check with "quorate vm show db" and "quorate vm show db --activity".', 'Check on the page of db.'],
   ['Cancel the jobs (see "quorate job list --phase queued").', 'Cancel the jobs (see the Jobs page).'],
 ])('replaces the command in: %s', (text, expected) => expect(replaceCommands(text)).toBe(expected));
 

@@ -68,6 +68,8 @@ const BUTTONS: readonly (readonly [RegExp, string])[] = [
   [/^host set .*--trust/, 'Allow backup access'],
   [/^host set .*--schedulable/, 'End maintenance'],
   [/^backup create/, 'Back up'],
+  [/--abort/, 'Abort'],
+  [/--renew/, 'Renew now'],
   [/^cluster database .*--defrag/, 'Defragment'],
 ];
 const READING_VERBS = /^(list|show|status|logs|wait|browse|ha)$/;
@@ -75,7 +77,8 @@ const VERBS =
   /^(accept|add-disk|cancel|check|confirm-off|copy|create|delete|enable|maintenance|migrate|rebuild|reboot|remove|remove-host|repair|replace|replace-disk|restore|resume|retry|rotate|scan|set|start|take-over|test|undo|update|upgrade|upload|verify|wipe)$/;
 
 /** A command that must run on a host, for example because the cluster has no quorum, is not matched. */
-const COMMAND = /(\b[Rr]un |(?: or)? with )?"quorate ([^"]+)"(?! as root| on (?:another|that|this|the|each|one) )/g;
+const COMMAND =
+  /(\b[Rr]un |(?:,? or)? with )?"quorate ([^"]+)"(?! as root| on (?:another|that|this|the|each|one) host)/g;
 
 const findPage = (words: readonly string[]): string | null => {
   const prefixes = words.map((_, index) => words.slice(0, index + 1).join(' '));
@@ -87,22 +90,32 @@ const findPage = (words: readonly string[]): string | null => {
 
 const isVerb = (word: string): boolean => VERBS.test(word) || READING_VERBS.test(word);
 
-/** Returns what to do in place of running the command, such as `use "Migrate" on the page of web1`. */
-const toInstruction = (command: string, page: string): string => {
-  const verb = command.split(' ').find(isVerb);
+/** Returns the button and its page, such as `"Migrate" on the page of web1`, or null for a command that only reads. */
+const findButton = (command: string, page: string): string | null => {
+  const verb = command.split(' ').slice(0, 4).findLast(isVerb);
   const derived = verb === undefined || READING_VERBS.test(verb) ? undefined : verb.replaceAll('-', ' ');
   const button = BUTTONS.find(([pattern]) => pattern.test(command))?.[1] ?? (derived === 'set' ? 'Edit' : derived);
-  return button === undefined ? `open ${page}` : `use "${capitalize(button)}" on ${page}`;
+  return button === undefined ? null : `"${capitalize(button)}" on ${page}`;
+};
+
+const replaceCommand = (match: string, lead: string | undefined, command: string): string => {
+  const page = findPage(command.split(' '));
+  if (page === null) return match;
+  const button = findButton(command, page);
+  if (lead === undefined) return button ?? page;
+  // The text has already named the dashboard's way.
+  if (lead.endsWith(' or with ')) return '';
+  if (lead === ' with ') return ` on ${page}`;
+  const instruction = button === null ? `open ${page}` : `use ${button}`;
+  return lead === 'Run ' ? capitalize(instruction) : instruction;
 };
 
 /** Replaces each quoted `quorate` command in a message from the daemon with its page, if the dashboard has one. */
-export const replaceCommands = (text: string): string =>
-  text.replace(COMMAND, (match, lead: string | undefined, command: string) => {
-    const page = findPage(command.split(' '));
-    if (page === null) return match;
-    if (lead === undefined) return page;
-    // The text has already named the dashboard's way.
-    if (lead === ' or with ') return '';
-    if (lead === ' with ') return ` on ${page}`;
-    return lead === 'Run ' ? capitalize(toInstruction(command, page)) : toInstruction(command, page);
-  });
+export const replaceCommands = (text: string): string => {
+  const replaced = text.replace(COMMAND, replaceCommand);
+  if (replaced === text) return text;
+  // Two commands can lead to the same page, and a command can start a sentence.
+  return replaced
+    .replace(/(the (?:page of [\w.-]*\w|[\w' ]+? page))(?:,? (?:and|or)|,) \1/g, '$1')
+    .replace(/(^|\. )the /g, '$1The ');
+};

@@ -1,6 +1,6 @@
 'use client';
 
-// The status messages of the Cluster backups page, with buttons that fix the reported problems.
+// The status messages of the Backups page, with buttons that fix the reported problems.
 
 import type { BackupStatus } from '@quorate/core/cluster-backups/snapshots/reports';
 import type { HealthCheck } from '@quorate/core/health/health-check';

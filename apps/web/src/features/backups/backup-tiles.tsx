@@ -61,7 +61,7 @@ const Tile = ({
 );
 
 /** Shows a metric's value. If a tone is given, the value has that tone's color and icon. */
-export const MetricValue = ({ tone, children }: { readonly tone: Tone | undefined; readonly children: ReactNode }) => {
+const MetricValue = ({ tone, children }: { readonly tone: Tone | undefined; readonly children: ReactNode }) => {
   const ToneIcon = tone ? TONE_STYLES[tone].icon : null;
   return (
     <span

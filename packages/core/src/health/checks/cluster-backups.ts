@@ -49,7 +49,7 @@ export const clusterBackupChecks = {
         : 'This copy failed a test restore, and no other copy has been verified.',
       evidence: `the check "${check}" failed: ${detail}`,
       remedy:
-        `Check the disk of ${replica}, then delete this copy on the Cluster backups page or with "quorate cluster backup delete ${name}". ${hasOther ? '' : 'Create a new backup with "quorate cluster backup create".'}`.trim(),
+        `Check the disk of ${replica}, then delete this copy on the Backups page or with "quorate cluster backup delete ${name}". ${hasOther ? '' : 'Create a new backup with "quorate cluster backup create".'}`.trim(),
       subject: replica,
     }),
   }),
@@ -104,7 +104,7 @@ export const clusterBackupChecks = {
       impact: 'If that disk fails, both the data and its backups will be lost.',
       evidence: `no recent verified copy exists on another host, on another disk or in an object store`,
       remedy: isAlone
-        ? 'Configure an object store or a directory on another disk, with "Edit policy" on the Cluster backups page or with "quorate cluster backup policy set --dir /mnt/backups". Alternatively, add a host to store copies.'
+        ? 'Configure an object store or a directory on another disk, with "Edit policy" on the Backups page or with "quorate cluster backup policy set --dir /mnt/backups". Alternatively, add a host to store copies.'
         : 'Enable copies on the other hosts with "quorate cluster backup policy set --copies yes". If copies are already enabled, run "quorate cluster backup status" to see why they fail.',
       subject: name,
     }),
@@ -147,7 +147,7 @@ export const clusterBackupChecks = {
         'older-storage': 'replicated storage was enabled after the kit was created',
       }[problem],
       remedy:
-        'Create a recovery kit on the Certificates page or with "quorate cluster recovery-kit create". Store it separately from the backups.',
+        'Create a recovery kit on the Recovery page or with "quorate cluster recovery-kit create". Store it separately from the backups.',
     }),
   }),
   /** `name` is null for the continuous backup. */

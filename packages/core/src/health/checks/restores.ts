@@ -50,8 +50,8 @@ export const restoreChecks = {
           : 'No data has been replaced yet. When the operation is committed, the current data will be archived, including any writes made in the meantime. No other restore can start until this one finishes.',
         evidence: `${name ?? 'undo'} (ID ${id}), requested on ${coordinator} ${formatTimeAgo(agoMs)}; phase on this host: ${phase}`,
         remedy: isCommitted
-          ? 'Check "quorate cluster restore status" or the Cluster backups page, and start any hosts that are down.'
-          : `Check "quorate cluster restore status" or the Cluster backups page. The operation continues automatically when a majority of voters is up. To abort it, run "quorate cluster restore undo --abort ${id}".`,
+          ? 'Check "quorate cluster restore status" or the Backups page, and start any hosts that are down.'
+          : `Check "quorate cluster restore status" or the Backups page. The operation continues automatically when a majority of voters is up. To abort it, run "quorate cluster restore undo --abort ${id}".`,
       };
     },
   }),

@@ -238,7 +238,7 @@ const registerRequest = (context: RestoreContext, outcomeRecord: OutcomeRecord):
     if (isPendingOutcome(current.outcome) && !(await isObsoleteCommit(context, current)))
       throw new AppError('RESTORE_REFUSED', {
         message: `another restore is in progress: ${current.snapshot || 'undo of a previous restore'}, requested by ${current.by} on ${current.coordinator}`,
-        hint: 'Check its progress with "quorate cluster restore status" or on the Cluster backups page.',
+        hint: 'Check its progress with "quorate cluster restore status" or on the Backups page.',
         data: { inProgress: current.id },
       });
     supersedes = current.id;

@@ -103,7 +103,7 @@ export const chooseFetchReplica = (
   const names = ranked.map(({ replica }) => replica).join(', ');
   throw new AppError('CONFLICT', {
     message: `${requested === null ? 'no reachable host has access' : `host ${requested} has no access`} to ${locations.join(' or ')}${names === '' ? '' : `; hosts with access: ${names}`}`,
-    hint: 'Configure the object store for the whole cluster with "quorate cluster backup policy set --s3-endpoint …" or on the Cluster backups page.',
+    hint: 'Configure the object store for the whole cluster with "quorate cluster backup policy set --s3-endpoint …" or on the Backups page.',
     data: { name },
   });
 };
