@@ -68,8 +68,9 @@ test.describe('activity', () => {
     await run('wiki hard', 'wiki: Hardware');
     await expect(page).toHaveURL(/name=wiki&tab=hardware/);
     await run('wiki reboot', 'wiki: Reboot…');
-    await expect(page.getByRole('dialog', { name: 'Reboot wiki?' })).toBeVisible();
-    await page.keyboard.press('Escape');
+    const dialog = page.getByRole('dialog', { name: 'Reboot wiki?' });
+    await dialog.getByRole('button', { name: 'Cancel' }).click();
+    await expect(dialog).toBeHidden();
     await expect(page).not.toHaveURL(/do=/);
   });
 

@@ -12,7 +12,7 @@ describe('the navigation', () => {
     const views = listNavGroups(role).flatMap((entries) => entries.flatMap((entry) => entry.views));
     const paths = listRoutes(role).map(({ path }) => path);
     expect(new Set(views.map(({ href }) => href.split('?')[0]))).toEqual(
-      new Set(paths.filter((path) => path !== '/account' && path !== '/apply')),
+      new Set(paths.filter((path) => !['/account', '/apply', '/add-host'].includes(path))),
     );
   });
 

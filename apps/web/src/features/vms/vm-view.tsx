@@ -3,7 +3,7 @@
 import type { Vm } from '@quorate/core/api/vms';
 import { describeRunningJob } from '@quorate/core/tasks/job-titles';
 import { Lock, Monitor } from 'lucide-react';
-import { type ReactNode, useEffect, useState } from 'react';
+import { type ReactNode, useEffect, useEffectEvent, useState } from 'react';
 import { JobNotice, LINK_CLASSES } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { HostLink } from '../../components/host-link';
@@ -51,12 +51,16 @@ const LINKED_ACTIONS = ['shutdown', 'reboot', 'migrate'] as const;
 const useLinkedAction = (vm: Vm | undefined, actions: VmActions): void => {
   const [params, updateQuery] = useQueryParams();
   const linked = LINKED_ACTIONS.find((action) => action === params.get('do'));
-  useEffect(() => {
+  const open = useEffectEvent(() => {
     if (vm === undefined || linked === undefined) return;
     updateQuery({ do: null });
     const action = actions.getAction(vm, linked);
     if (action.disabledReason === null) action.onSelect();
   });
+  const isRequested = vm !== undefined && linked !== undefined;
+  useEffect(() => {
+    if (isRequested) open();
+  }, [isRequested]);
 };
 
 type VmViewProps = {
