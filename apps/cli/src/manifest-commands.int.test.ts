@@ -118,7 +118,7 @@ describe('manifest commands', () => {
   it('deletes nothing if the wrong project is selected, and says why', EXTENDED, async () => {
     const input = group('web, project: production');
     await outputOf('apply -f -', document('Project', 'production', '') + input);
-    for (const command of ['apply', '--diff', 'apply', 'delete --yes'])
+    for (const command of ['apply --diff', 'apply', 'delete --yes'])
       expect((await quorate(`${command} -f - --project default`, { input })).err).toContain(
         '<stdin>:4:24: metadata.project must match --project default, but is production',
       );
