@@ -22,8 +22,8 @@ const createJoin = (overrides: Partial<JoinProgress>): JoinProgress => ({
 describe('describeJoin', () => {
   it.each([
     [{ queuePosition: 1 }, 'Waiting: next in the join queue'],
-    [{ queuePosition: 2 }, 'Waiting: 1 replica ahead in the join queue'],
-    [{ queuePosition: 4 }, 'Waiting: 3 replicas ahead in the join queue'],
+    [{ queuePosition: 2 }, 'Waiting: 1 host ahead in the join queue'],
+    [{ queuePosition: 4 }, 'Waiting: 3 hosts ahead in the join queue'],
     [{ phase: 'reserved' }, 'Running preflight checks'],
     [
       {
