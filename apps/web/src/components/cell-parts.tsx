@@ -20,7 +20,7 @@ export const CellWarning = ({ text }: { readonly text: string | null | undefined
     <Tooltip text={text} opensOnClick>
       <button
         type="button"
-        className="inline-flex min-h-6 max-w-44 min-w-0 items-center gap-1 text-left text-xs text-warning sm:-my-1"
+        className="inline-flex min-h-6 max-w-44 min-w-0 items-center gap-1 text-left text-xs text-warning sm:-my-1 sm:max-2xl:max-w-28"
       >
         <TriangleAlert aria-hidden className="size-3.5 shrink-0" />
         <span className="max-sm:line-clamp-3 sm:truncate">{text}</span>

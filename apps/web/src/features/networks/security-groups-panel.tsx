@@ -116,7 +116,7 @@ const MatchedVms = ({ group }: { readonly group: SecurityGroup }) => {
     <CellLine>
       <PageLink
         href={`/vms?selector=${encodeURIComponent(spec.selector)}`}
-        className={`max-w-44 truncate ${LINK_CLASSES}`}
+        className={`max-w-36 truncate ${LINK_CLASSES}`}
       >
         {status.vms.length} ({hasPickedVms('security-group', group) ? 'selected' : spec.selector.trim() || 'all'})
       </PageLink>
