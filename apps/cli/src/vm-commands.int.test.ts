@@ -115,7 +115,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     expect(await outputOf('vm list --search nothing')).toContain('No results match');
   });
 
-  it.each(['vm show web', 'host show n1', 'storage show local', 'network show default', 'image show tiny'])(
+  it.each(['vm show web', 'export node n1', 'storage show local', 'network show default', 'image show tiny'])(
     'changes nothing when the YAML output of "%s" is applied',
     async (line) => {
       expect(await outputOf('apply -f -', await outputOf(`${line} -o yaml`))).toBe('No changes to 1 resource.\n');
