@@ -2,8 +2,8 @@
 
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { ActionWrapper, CommandFactory } from './commands/command';
 import { OUTPUT_FORMATS } from './output';
+import type { ActionWrapper, CommandFactory } from './usage/command-factory';
 import { applyConventions } from './usage/conventions';
 import { flattenWithForms } from './usage/forms';
 import { HELP_LAYOUT, helpFooter } from './usage/help';

@@ -9,7 +9,6 @@ import type { Command } from 'commander';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import type { ActionWrapper } from './commands/command';
 import { defineResourceCommand } from './commands/resource-commands';
 import { createSpecOptions, listSpecFields } from './commands/spec-options';
 import { describeTree } from './completion/tree';
@@ -19,6 +18,7 @@ import { runQuorate } from './run';
 import { createSession } from './session';
 import { runCommand } from './testing/run-command';
 import { useSimulatedReplica } from './testing/simulated-replica';
+import type { ActionWrapper } from './usage/command-factory';
 import { findSubcommand } from './usage/tree';
 
 const { run: runOnReplica, getCluster } = useSimulatedReplica({ runsVms: true });

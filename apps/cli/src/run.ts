@@ -6,10 +6,10 @@
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Command, CommanderError } from 'commander';
-import type { ActionWrapper } from './commands/command';
 import { getOutputFormat } from './output';
 import { createProgram, ENVIRONMENT_HELP, findNeededCommands } from './program';
 import type { GlobalOptions, SessionDeps } from './session';
+import type { ActionWrapper } from './usage/command-factory';
 import { COMPLETE_COMMAND } from './usage/conventions';
 import { selectForm } from './usage/forms';
 import { descend, findSubcommand } from './usage/tree';

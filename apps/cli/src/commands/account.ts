@@ -6,18 +6,12 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { z } from 'zod';
 import { signInTo } from '../context/sign-in';
+import type { CommandFactory } from '../usage/command-factory';
 import { defineChoiceCommand } from '../usage/forms';
 import { formatRecoveryCodes } from '../view/access';
 import { count } from '../view/format';
 import { formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  printResult,
-  promptForNewPassword,
-} from './command';
+import { confirm, defineCommand, defineCommandGroup, printResult, promptForNewPassword } from './command';
 import { type CredentialOptions, readCredentials, withCredentialOptions } from './credential-options';
 import { showSecret } from './show-secret';
 import { sshKeyCommand } from './ssh-key';

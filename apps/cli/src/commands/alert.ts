@@ -18,17 +18,10 @@ import { formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  printResult,
-  readSecretLines,
-  validateInput,
-} from './command';
+import { confirm, defineCommand, defineCommandGroup, printResult, readSecretLines, validateInput } from './command';
 import { withManifestByName } from './manifest-export';
 import { formatFilteredList, withSearchOption } from './paging';
 import { showSecret } from './show-secret';

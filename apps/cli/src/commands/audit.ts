@@ -12,8 +12,9 @@ import { describeIssue } from '@quorate/core/text/validation';
 import { Command, Option } from 'commander';
 import { assertChainValid, createAuditExportVerifier } from '../audit-export-verifier';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatAuditEntries, formatAuditVerification } from '../view/audit';
-import { type CommandFactory, defineCommand, defineCommandGroup, printResult } from './command';
+import { defineCommand, defineCommandGroup, printResult } from './command';
 import { OVERWRITE_OPTION, requireWritableOutput, toTemporaryPath } from './output-file';
 import { type ListOptions, printPages, withPaging } from './paging';
 

@@ -15,10 +15,10 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatBackupPolicy, formatPolicyPreview } from '../view/backup-policy';
 import {
-  type CommandFactory,
   confirm,
   defineCommand,
   defineCommandGroup,

@@ -21,6 +21,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { Command, Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatDiff, formatRecord, formatRecordComparison, formatRecordKinds, formatRecords } from '../view/browse';
 import { count } from '../view/format';
 import {
@@ -29,7 +30,7 @@ import {
   formatRecordsRestored,
   formatRecordsUndone,
 } from '../view/record-restore';
-import { type CommandFactory, confirm, defineCommand, printResult } from './command';
+import { confirm, defineCommand, printResult } from './command';
 import { type ListOptions, printPages, withPaging } from './paging';
 
 type BrowseOptions = ListOptions & {

@@ -6,6 +6,7 @@ import {
   SnapshotOutputSchema,
 } from '@quorate/core/api/backups';
 import { LastSeenInputSchema, LastSeenOutputSchema } from '@quorate/core/api/browse';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatBackupDeletion, formatBackupStatus, formatSnapshot, formatSnapshots } from '../view/backups';
 import { formatLastSeen } from '../view/browse';
@@ -17,15 +18,7 @@ import {
   backupUndoRecordsCommand,
 } from './backup-records';
 import { backupDownloadCommand, backupFetchCommand, backupImportCommand } from './backup-transfer';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
+import { confirm, defineCommand, defineCommandGroup, parseWholeNumber, printResult, validateInput } from './command';
 import { definePagedListCommand, defineShowCommand } from './declared-commands';
 import { waitForJobs } from './job-wait';
 import { deletedBackupsCommand, undeleteBackupCommand } from './undelete';

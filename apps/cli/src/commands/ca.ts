@@ -5,7 +5,8 @@ import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { Command } from 'commander';
 import type { Session } from '../session';
-import { type CommandFactory, confirm, printResult } from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { confirm, printResult } from './command';
 import { followOperation, requestTask } from './follow-operation';
 
 export const caBundleCommand: CommandFactory = (run) =>

@@ -17,17 +17,10 @@ import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { z } from 'zod';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatKeyValues } from '../view/table';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  parseWholeNumber,
-  printResult,
-  readSecretLines,
-  validateInput,
-} from './command';
+import { confirm, defineCommand, parseWholeNumber, printResult, readSecretLines, validateInput } from './command';
 import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
 
 type WaitOptions = { readonly wait: boolean };

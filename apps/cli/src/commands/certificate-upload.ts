@@ -11,11 +11,12 @@ import {
 } from '@quorate/core/api/certificates';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatKeyValues } from '../view/table';
 import { caBundleCommand } from './ca';
 import { acmeDeleteCommand, acmeShowCommand } from './certificate-acme';
-import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
+import { confirm, defineCommand, printResult, validateInput } from './command';
 import { defineShowCommand } from './declared-commands';
 
 const showCommand = defineShowCommand({

@@ -2,7 +2,8 @@
 // in the cluster, and the CLI only starts it.
 
 import { Command } from 'commander';
-import { type CommandFactory, confirm } from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { confirm } from './command';
 import { followOperation, requestTask } from './follow-operation';
 
 export const clusterKeyRotateCommand: CommandFactory = (run) =>

@@ -17,14 +17,8 @@ import { withTimeout } from '@quorate/kit/abort';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  isRetryableQueryError,
-  printResult,
-  validateInput,
-} from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { confirm, defineCommand, isRetryableQueryError, printResult, validateInput } from './command';
 import { requestTask } from './follow-operation';
 
 type Options = {

@@ -9,17 +9,7 @@ import { describeIssue } from '@quorate/core/text/validation';
 import { Command } from 'commander';
 import { z } from 'zod';
 import type { Session } from '../session';
-
-/**
- * Wraps a command handler as a commander action. The handler receives the session of the current CLI invocation, the
- * command's options and its positional arguments.
- */
-export type ActionWrapper = <O extends object>(
-  handler: (session: Session, options: O, args: readonly string[]) => Promise<void>,
-) => (...commanderArgs: unknown[]) => Promise<void>;
-
-/** Builds a command. The program passes in `run`, which the command uses to wrap its handler. */
-export type CommandFactory = (run: ActionWrapper) => Command;
+import type { CommandFactory } from '../usage/command-factory';
 
 /** Thrown to exit with a status without printing an error, for example with the status of another program. */
 export class ExitStatus extends Error {

@@ -3,7 +3,8 @@ import { bashScript } from '../completion/bash';
 import { fishScript } from '../completion/fish';
 import { describeTree } from '../completion/tree';
 import { zshScript } from '../completion/zsh';
-import { type CommandFactory, defineCommand } from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { defineCommand } from './command';
 
 const SCRIPTS = { bash: bashScript, zsh: zshScript, fish: fishScript } as const;
 type Shell = keyof typeof SCRIPTS;

@@ -2,8 +2,9 @@
 // These commands never contact a cluster.
 
 import { getContext, withoutContext } from '../context/contexts';
+import type { CommandFactory } from '../usage/command-factory';
 import { describeContexts, formatContext, formatContexts } from '../view/contexts';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult } from './command';
+import { confirm, defineCommand, defineCommandGroup, printResult } from './command';
 
 const configListCommand: CommandFactory = (run) =>
   defineCommand('list', 'List the contexts created by "quorate login", and mark the current context.', [

@@ -20,16 +20,10 @@ import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { z } from 'zod';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { count, formatBytes } from '../view/format';
 import { type Column, formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  defineCommand,
-  isRetryableQueryError,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
+import { defineCommand, isRetryableQueryError, parseWholeNumber, printResult, validateInput } from './command';
 import { createDisconnectReporter, watchByPolling } from './watch';
 
 type Host = HostsOutput['hosts'][number];

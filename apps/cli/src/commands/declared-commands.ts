@@ -6,9 +6,10 @@ import type { Command } from 'commander';
 import type { z } from 'zod';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { commandPath } from '../usage/tree';
 import { formatNextPageHint } from '../view/table';
-import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
+import { confirm, defineCommand, printResult, validateInput } from './command';
 import { type ListOptions, type Page, type PageInput, printPages, withPagingAndSearch } from './paging';
 import { watchByPolling } from './watch';
 

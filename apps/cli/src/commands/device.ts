@@ -9,10 +9,11 @@ import { formatSelector, HARDWARE_ID, PCI_ADDRESS, USB_PORT } from '@quorate/cor
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { getLabelLines } from '../view/labels';
 import { formatKeyValues, formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import { defineCommand, printResult, validateInput } from './command';
 import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
 import { withLabelOptions } from './labels';
 import { defineResourceCommand } from './resource-commands';

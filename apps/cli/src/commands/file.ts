@@ -21,16 +21,10 @@ import { systemClock } from '@quorate/kit/clock';
 import { hashFile, hashStream } from '@quorate/kit/hash-file';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatBytes } from '../view/format';
 import { formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  defineCommand,
-  defineCommandGroup,
-  isRetryableQueryError,
-  printResult,
-  validateInput,
-} from './command';
+import { defineCommand, defineCommandGroup, isRetryableQueryError, printResult, validateInput } from './command';
 import { defineDeleteCommand, defineListCommand } from './declared-commands';
 import { OVERWRITE_OPTION, requireWritableOutput } from './output-file';
 import { createProgressReporter } from './transfer-progress';

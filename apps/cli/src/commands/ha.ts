@@ -15,10 +15,11 @@ import {
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeHaReachability, HA_NODE_STATE_TEXTS, HA_STATE_TEXTS } from '@quorate/core/text/ha-states';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatTimestamp } from '../view/format';
 import { formatTable } from '../view/table';
-import { type CommandFactory, confirm, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
+import { confirm, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
 
 type WaitOptions = { readonly wait: boolean; readonly waitSeconds: string };
 

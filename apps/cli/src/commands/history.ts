@@ -22,10 +22,11 @@ import { formatDuration } from '@quorate/core/text/duration';
 import { formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatBytes } from '../view/format';
 import { drawSparkline } from '../view/metrics';
 import { formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
+import { defineCommand, parseWholeNumber, printResult, validateInput } from './command';
 
 type PeriodOptions = { readonly span: string; readonly until?: string };
 /** `by` is validated together with the other options. */

@@ -26,8 +26,9 @@ import {
 import { formatBytes } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatTable } from '../view/table';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { defineListCommand, WATCH_OPTION } from './declared-commands';
 
 type Mount = ListHostDisksOutput['mounts'][number];

@@ -19,17 +19,10 @@ import { type Command, Option } from 'commander';
 import { parse, stringify } from 'yaml';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatHostNetwork, formatNetworkPlan } from '../view/host-network';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
+import { confirm, defineCommand, defineCommandGroup, parseWholeNumber, printResult, validateInput } from './command';
 import {
   followOperation,
   NO_WAIT_OPERATION,

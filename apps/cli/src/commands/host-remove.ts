@@ -5,7 +5,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { REVOKE_EXPORT_NOTICE } from '@quorate/core/text/pool-access';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
-import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { confirm, defineCommand, printResult, validateInput } from './command';
 import { YES_OPTION } from './vm-task';
 
 type Options = Partial<Record<'yes' | 'force' | 'dryRun', boolean>>;

@@ -21,17 +21,11 @@ import { splitList } from '@quorate/core/text/address';
 import { pluralize } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatTimeAgo, formatTimestamp } from '../view/format';
 import { formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  isRetryableQueryError,
-  printResult,
-  validateInput,
-} from './command';
+import { confirm, defineCommand, isRetryableQueryError, printResult, validateInput } from './command';
 import { followOperation, NO_WAIT_OPERATION, printTask, readTask, requestTask } from './follow-operation';
 
 type ReplaceOptions = { readonly yes?: boolean; readonly dryRun?: boolean; readonly wait: boolean };

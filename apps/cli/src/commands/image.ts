@@ -13,10 +13,11 @@ import {
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatBytes } from '../view/format';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
-import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
+import { confirm, defineCommand, printResult, validateInput } from './command';
 import { uploadFile } from './file';
 import { imageCatalogCommand, imageFetchCommand } from './image-catalog';
 import { withLabelOptions } from './labels';

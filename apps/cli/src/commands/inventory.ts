@@ -7,8 +7,9 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { SearchDomainSchema } from '@quorate/core/vms/vm';
 import { z } from 'zod';
 import { buildProxyCommand, getInstalledProgram, getTunnelOptions, SSH_DOMAIN } from '../ssh-options';
+import type { CommandFactory } from '../usage/command-factory';
 import { shellQuote } from '../view/browse';
-import { type CommandFactory, defineCommand, validateInput } from './command';
+import { defineCommand, validateInput } from './command';
 import { DOMAIN_OPTION, listAllVms } from './ssh';
 
 type Options = {

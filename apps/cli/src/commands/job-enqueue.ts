@@ -20,9 +20,10 @@ import type { Command } from 'commander';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { count } from '../view/format';
 import { formatEnqueuedJob } from '../view/jobs';
-import { type CommandFactory, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
+import { defineCommand, parseWholeNumber, printResult, validateInput } from './command';
 import { waitForJobs } from './job-wait';
 
 /** The size limit for payload text. It exceeds the API's limit, because whitespace is removed before sending. */

@@ -10,20 +10,14 @@ import { Option } from 'commander';
 import type { Api, QuorateClient } from '../client';
 import { formatErrorJson, formatErrorText } from '../print-error';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { shellQuote } from '../view/browse';
 import { count } from '../view/format';
 import { formatJob } from '../view/job';
 import { formatJobLogLine } from '../view/job-log';
 import { formatJobs } from '../view/jobs';
 import { formatNextPageHint } from '../view/table';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-} from './command';
+import { confirm, defineCommand, defineCommandGroup, parseWholeNumber, printResult } from './command';
 import { findVmId } from './find-vm-id';
 import { jobEnqueueCommand } from './job-enqueue';
 import { followJob, waitForJobs } from './job-wait';

@@ -8,8 +8,9 @@ import {
 import { AppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatCreatedJoinToken, formatJoinTokens } from '../view/join-tokens';
-import { type CommandFactory, defineCommand, defineCommandGroup, printResult } from './command';
+import { defineCommand, defineCommandGroup, printResult } from './command';
 import { definePagedListCommand } from './declared-commands';
 import { revokeUndelivered, showSecret } from './show-secret';
 

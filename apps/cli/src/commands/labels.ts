@@ -7,8 +7,9 @@ import { LabelKeySchema, type Labels, LabelValueSchema } from '@quorate/core/res
 import type { Command } from 'commander';
 import { getRouter } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatLabels } from '../view/labels';
-import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import { defineCommand, printResult, validateInput } from './command';
 
 export const SELECTOR_OPTION = [
   '-l, --selector <selector>',

@@ -3,9 +3,10 @@
 import { TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
 import { LeadershipPreviewSchema } from '@quorate/core/cluster/reports';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatLeadership, formatLeadershipTransfer } from '../view/leadership';
-import { type CommandFactory, confirm, defineCommand, findMember, printResult } from './command';
+import { confirm, defineCommand, findMember, printResult } from './command';
 import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
 
 const leaderShowCommand = defineQueryCommand('leader')({

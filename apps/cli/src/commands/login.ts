@@ -12,8 +12,9 @@ import { type Context, ContextNameSchema, type Contexts, type Credential, withCo
 import { withSignIn } from '../context/sign-in';
 import type { Session } from '../session';
 import { splitEndpoints, toEndpoint } from '../transport/target';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatTimeUntil } from '../view/format';
-import { type CommandFactory, defineCommand, printResult } from './command';
+import { defineCommand, printResult } from './command';
 import { type CredentialOptions, readCredentials, withCredentialOptions } from './credential-options';
 import { revokeApiToken } from './token';
 

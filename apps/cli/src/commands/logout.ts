@@ -5,7 +5,8 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { Command } from 'commander';
 import { getContext, withContext } from '../context/contexts';
 import type { Session } from '../session';
-import { type CommandFactory, printResult } from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { printResult } from './command';
 export const logoutCommand: CommandFactory = (run) =>
   new Command('logout')
     .description('Sign out by revoking and deleting the API token created by "quorate login". The context is kept.')

@@ -13,9 +13,10 @@ import type { Command } from 'commander';
 import type { z } from 'zod';
 import { getOutputFormat, serialize } from '../output';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { commandPath } from '../usage/tree';
-import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import { defineCommand, printResult, validateInput } from './command';
 import { inventoryCommand } from './inventory';
 import { SELECTOR_OPTION, type SelectorOptions } from './labels';
 

@@ -27,10 +27,11 @@ import { createTooLargeError, readManifestFiles, readSecrets } from '../manifest
 import { parseManifests } from '../manifests/parse';
 import { ManifestError } from '../manifests/problems';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { count } from '../view/format';
 import { formatPlan, formatRestartNotice } from '../view/manifests';
-import { type CommandFactory, confirm, defineCommand, ExitStatus, printResult, validateInput } from './command';
+import { confirm, defineCommand, ExitStatus, printResult, validateInput } from './command';
 import { exportDocuments } from './manifest-export';
 import { type ApplyResult, runRounds } from './manifest-rounds';
 import { YES_OPTION } from './vm-task';

@@ -23,16 +23,9 @@ import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatConsequences, formatDemotion, formatSafety } from '../view/quorum-change';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  findMember,
-  isRetryableQueryError,
-  printResult,
-  validateInput,
-} from './command';
+import { confirm, defineCommand, findMember, isRetryableQueryError, printResult, validateInput } from './command';
 
 const MEMBER_HELP = 'member ID or name, as shown by "quorate cluster member list"';
 const POLL_INTERVAL_MS = 250;

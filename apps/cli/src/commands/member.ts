@@ -21,21 +21,14 @@ import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Command } from 'commander';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatAdoptState } from '../view/adopt';
 import { count } from '../view/format';
 import { formatMemberActions } from '../view/member-actions';
 import { formatMembers } from '../view/members';
 import { formatPromotion, formatRemoval } from '../view/quorum-change';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  findMember,
-  isRetryableQueryError,
-  printResult,
-} from './command';
+import { confirm, defineCommand, defineCommandGroup, findMember, isRetryableQueryError, printResult } from './command';
 import {
   memberDemoteCommand,
   memberDrainCommand,

@@ -4,8 +4,9 @@ import { TrendsOutputSchema } from '@quorate/core/api/diagnostics';
 import { HistoryRangeSchema } from '@quorate/core/api/history';
 import { HISTORY_DAYS } from '@quorate/core/api/history-metrics';
 import { Command } from 'commander';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatTrends } from '../view/metrics';
-import { type CommandFactory, printResult, validateInput } from './command';
+import { printResult, validateInput } from './command';
 import { parseLimit } from './paging';
 import { watchByPolling } from './watch';
 

@@ -3,8 +3,9 @@ import {
   ExplainConnectionInputSchema,
 } from '@quorate/core/networks/connection-explanation';
 import { Option } from 'commander';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatExplanation } from '../view/security-groups';
-import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import { defineCommand, printResult, validateInput } from './command';
 
 type ExplainOptions = { readonly protocol?: 'tcp' | 'udp' | 'icmp'; readonly network?: string };
 

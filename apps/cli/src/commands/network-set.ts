@@ -2,7 +2,8 @@
 
 import { networkKind } from '@quorate/core/api/networks';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type CommandFactory, defineCommand, parseWholeNumber, printResult } from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { defineCommand, parseWholeNumber, printResult } from './command';
 import { updateResource } from './resource-requests';
 
 type SetOptions = Partial<Readonly<Record<'dns' | 'searchDomains' | 'mtu' | 'gateway' | 'range', string>>>;

@@ -2,9 +2,10 @@ import { type DrainedVm, DrainPlanSchema, nodeKind } from '@quorate/core/api/nod
 import { listDowntime } from '@quorate/core/vms/downtime';
 import { Option } from 'commander';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { count } from '../view/format';
 import { formatMigrationPlan } from '../view/placement';
-import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
+import { confirm, defineCommand, printResult, validateInput } from './command';
 import { followOperation, requestTask } from './follow-operation';
 import { type TaskOptions, YES_OPTION } from './vm-task';
 

@@ -11,8 +11,9 @@ import { toDowntime } from '@quorate/core/vms/downtime';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatExplanation, formatRebalancePlan } from '../view/placement';
-import { type CommandFactory, confirm, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
+import { confirm, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
 import { followTask, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
 /** The values of the repeatable placement options. */

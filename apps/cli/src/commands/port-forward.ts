@@ -12,7 +12,8 @@ import { Option } from 'commander';
 import type { QuorateClient } from '../client';
 import { formatErrorJson, formatErrorText } from '../print-error';
 import type { Session } from '../session';
-import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { defineCommand, printResult, validateInput } from './command';
 import { VM_ARGUMENT } from './vm-task';
 
 type Mapping = { readonly localPort: number; readonly port: number };

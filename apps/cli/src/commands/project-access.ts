@@ -6,8 +6,9 @@ import { projectKind } from '@quorate/core/api/projects';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Command, Option } from 'commander';
 import { getContext, withContext } from '../context/contexts';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, printResult } from './command';
+import { defineCommand, printResult } from './command';
 
 type MemberOptions = { readonly user?: string; readonly group?: string; readonly tokenId?: string };
 

@@ -6,9 +6,10 @@ import { BUDGET_NAMES, BUDGETS, type BudgetOverrides } from '@quorate/core/proje
 import { ALLOW_ALL, type ProjectSpec, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/projects/project';
 import { toSize } from '@quorate/core/resources/size';
 import type { Command } from 'commander';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatProject, formatProjectDetails, formatProjects } from '../view/projects';
-import { type CommandFactory, defineCommand, parseWholeNumber, printResult } from './command';
+import { defineCommand, parseWholeNumber, printResult } from './command';
 import { applyLabelChanges, LABEL_CHANGE_OPTION } from './labels';
 import { projectGrantCommand, projectMembersCommand, projectRevokeCommand, projectUseCommand } from './project-access';
 import { defineResourceCommand } from './resource-commands';

@@ -7,17 +7,11 @@ import { parseDurationMs } from '@quorate/core/text/duration';
 import { parseJobDurationMs } from '@quorate/core/text/job-duration';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { count } from '../view/format';
 import { formatQueue, formatQueues } from '../view/queues';
-import {
-  type CommandFactory,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
+import { defineCommand, defineCommandGroup, parseWholeNumber, printResult, validateInput } from './command';
 import { defineListCommand, WATCH_OPTION } from './declared-commands';
 import { formatFilteredList, searchOption } from './paging';
 import { watchByPolling } from './watch';

@@ -7,16 +7,10 @@ import { listBlockingChecks } from '@quorate/core/plans/check';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatRecoveryPlan, formatRecoveryReport, formatRecoveryStatus } from '../view/recovery';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  isRetryableQueryError,
-  printResult,
-} from './command';
+import { confirm, defineCommand, defineCommandGroup, isRetryableQueryError, printResult } from './command';
 
 const POLL_MS = 200;
 

@@ -17,7 +17,8 @@ import type { QuorateClient } from '../client';
 import { chooseDestination } from '../context/connection';
 import { signInTo } from '../context/sign-in';
 import type { Session } from '../session';
-import { type CommandFactory, defineCommand, printResult, promptForSecret, readSecretLines } from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { defineCommand, printResult, promptForSecret, readSecretLines } from './command';
 import { type CredentialOptions, readCredentials, withCredentialOptions } from './credential-options';
 import { defineShowCommand } from './declared-commands';
 

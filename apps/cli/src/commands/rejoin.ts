@@ -3,10 +3,11 @@
 import { ListRejoinsOutputSchema, type Rejoin, RejoinSchema } from '@quorate/core/api/rejoins';
 import { formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatTimeAgo } from '../view/format';
 import { formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, printResult } from './command';
+import { defineCommand, printResult } from './command';
 import { defineQueryCommand } from './declared-commands';
 
 /**

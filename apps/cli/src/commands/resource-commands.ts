@@ -12,11 +12,12 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { type Command, Option } from 'commander';
 import { getRouter } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { ALL_PROJECTS_OPTION, acceptYesEverywhere } from '../usage/conventions';
 import { getKindWord } from '../usage/tree';
 import { formatSelected } from '../view/labels';
 import { formatResourceDetails, formatResourceTable, formatUnreadable } from '../view/resources';
-import { type CommandFactory, defineCommand, defineCommandGroup, printResult } from './command';
+import { defineCommand, defineCommandGroup, printResult } from './command';
 import {
   type Declaration,
   type DeleteDeclaration,

@@ -12,8 +12,9 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { QuorateClient } from '../client';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatChanges, formatPreview, formatReview } from '../view/restore';
-import { type CommandFactory, confirm, defineCommand, printResult } from './command';
+import { confirm, defineCommand, printResult } from './command';
 
 type ChangesOptions = {
   readonly backup?: string;

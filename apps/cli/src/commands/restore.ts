@@ -13,16 +13,10 @@ import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatRestorePlan, formatRestoreReport, formatRestoreStatus, formatUndoPlan } from '../view/restore';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  isRetryableQueryError,
-  printResult,
-} from './command';
+import { confirm, defineCommand, defineCommandGroup, isRetryableQueryError, printResult } from './command';
 import { offerToCancelOperations } from './follow-operation';
 import { restoreAcceptCommand, restoreChangesCommand } from './restore-review';
 

@@ -12,9 +12,10 @@ import {
 } from '@quorate/core/networks/security-rules';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatGroup, formatGroups } from '../view/security-groups';
-import { type CommandFactory, defineCommand, printResult } from './command';
+import { defineCommand, printResult } from './command';
 import { withLabelOptions } from './labels';
 import { defineResourceCommand } from './resource-commands';
 import { createResource, editResource } from './resource-requests';

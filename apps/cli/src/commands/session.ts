@@ -2,8 +2,9 @@
 // handlers is unrelated: it is the state of the current CLI invocation.
 
 import { ListSessionsOutputSchema, RevokedSessionsSchema } from '@quorate/core/api/access';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatSessions } from '../view/access';
-import { type CommandFactory, confirm, defineCommand, printResult } from './command';
+import { confirm, defineCommand, printResult } from './command';
 import { definePagedListCommand } from './declared-commands';
 import type { PageInput } from './paging';
 

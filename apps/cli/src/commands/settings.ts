@@ -14,9 +14,10 @@ import { findClosestMatch } from '@quorate/kit/closest-match';
 import { Command } from 'commander';
 import type { z } from 'zod';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatClusterSettings, formatSettings, formatSettingsUpdate } from '../view/settings';
-import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import { defineCommand, printResult, validateInput } from './command';
 
 const settingsShowCommand: CommandFactory = (run) =>
   new Command('--local')

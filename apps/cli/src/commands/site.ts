@@ -14,9 +14,10 @@ import { pluralize } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatTimeAgo } from '../view/format';
 import { formatTable } from '../view/table';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { COPY_FIRST_OPTION } from './vm-instant-restore';
 import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
 

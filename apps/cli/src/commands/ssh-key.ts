@@ -7,8 +7,9 @@ import {
   SshKeySchema,
 } from '@quorate/core/api/cloud-init';
 import { parseAuthorizedKey } from '@quorate/core/vms/authorized-keys';
+import type { CommandFactory } from '../usage/command-factory';
 import { type Column, formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { defineDeleteCommand, defineListCommand } from './declared-commands';
 import { withManifestByName } from './manifest-export';
 import { readSshKeys } from './vm-cloud-init';

@@ -14,8 +14,9 @@ import {
   getVmSshOptions,
   SSH_DOMAIN,
 } from '../ssh-options';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
-import { type CommandFactory, defineCommand, ExitStatus, printResult, validateInput } from './command';
+import { defineCommand, ExitStatus, printResult, validateInput } from './command';
 import { MAX_PAGE_SIZE } from './paging';
 import { getResource } from './resource-requests';
 

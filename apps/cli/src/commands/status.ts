@@ -9,10 +9,11 @@ import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { toSafetyVerdict } from '@quorate/core/safety/describe-safety';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatProblems, summarizeProblems } from '../view/incident';
 import { formatGaps, formatHosts, formatVerdict, summarizeGaps } from '../view/safety';
 import { type DisplayOptions, formatKeyValues } from '../view/table';
-import { type CommandFactory, defineCommand, ExitStatus, printResult } from './command';
+import { defineCommand, ExitStatus, printResult } from './command';
 import { MAX_PAGE_SIZE } from './paging';
 import { watchByPolling } from './watch';
 

@@ -10,9 +10,10 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { type StorageStatus, StorageStatusSchema } from '@quorate/core/storage/schemas';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { defineChoiceCommand, withForms } from '../usage/forms';
 import { formatLines, formatStorageStatus } from '../view/storage';
-import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
+import { confirm, defineCommand, printResult, validateInput } from './command';
 import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
 import { addDiskCommand, enableCommand, replaceDiskCommand } from './storage-add-disks';
 import {

@@ -1,7 +1,8 @@
 import { ClusterStatusSchema, TakeOverOutputSchema } from '@quorate/core/api/cluster';
 import { describeDisarmedHostRisk } from '@quorate/core/cluster-backups/recovery/generation';
 import { Command } from 'commander';
-import { type CommandFactory, confirm, printResult } from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { confirm, printResult } from './command';
 /**
  * `quorate cluster take-over`: makes a restored or cloned cluster replace the original. Such a cluster starts with its
  * jobs, schedules, alerts and uploads suspended, and this command resumes them.

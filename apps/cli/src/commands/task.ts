@@ -2,9 +2,10 @@
 
 import { StartOperationInputSchema, TaskListSchema, TaskSchema } from '@quorate/core/api/tasks';
 import { AppError } from '@quorate/core/errors/app-error';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatTask, formatTasks } from '../view/task';
-import { type CommandFactory, defineCommand, defineCommandGroup, validateInput } from './command';
+import { defineCommand, defineCommandGroup, validateInput } from './command';
 import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';
 import {
   cancelTask,

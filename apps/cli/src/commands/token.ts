@@ -20,15 +20,9 @@ import { Command, Option } from 'commander';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatApiTokens, formatCreatedApiToken } from '../view/access';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  printResult,
-  promptForSecret,
-} from './command';
+import { confirm, defineCommand, defineCommandGroup, printResult, promptForSecret } from './command';
 import { definePagedListCommand } from './declared-commands';
 import { OVERWRITE_OPTION, requireWritableOutput } from './output-file';
 import { createProjectRoleOption, parseRoleOptions, type RoleOptions } from './role-options';

@@ -8,9 +8,10 @@ import {
 } from '@quorate/core/api/backups';
 import { OneVmBackupSchema, VmBackupSchema } from '@quorate/core/api/vm-backups';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatBytes, formatTimestamp } from '../view/format';
 import { formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import { defineCommand, printResult, validateInput } from './command';
 
 export const deletedBackupsCommand: CommandFactory = (run) =>
   defineCommand('--deleted', 'List the deleted cluster backups that can be undeleted.', [

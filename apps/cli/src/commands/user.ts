@@ -7,16 +7,10 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatGeneratedPassword, formatUser, formatUsers } from '../view/access';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  printResult,
-  readSecretLines,
-} from './command';
+import { confirm, defineCommand, defineCommandGroup, printResult, readSecretLines } from './command';
 import { definePagedListCommand } from './declared-commands';
 import { createProjectRoleOption, parseRoleOptions, type RoleOptions } from './role-options';
 import { sessionCommand } from './session';

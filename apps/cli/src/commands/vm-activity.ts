@@ -2,8 +2,9 @@
 
 import { type VmActivity, type VmActivityItem, VmActivitySchema } from '@quorate/core/api/vm-activity';
 import { formatTime } from '@quorate/core/text/format';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatTable } from '../view/table';
-import { type CommandFactory, defineCommand } from './command';
+import { defineCommand } from './command';
 import { type ListOptions, printPages, withPaging } from './paging';
 
 const formatDetail = ({ changes, detail, error }: VmActivityItem): string =>

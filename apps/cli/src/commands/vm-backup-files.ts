@@ -14,9 +14,10 @@ import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { z } from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatBytes } from '../view/format';
 import { formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { OVERWRITE_OPTION, requireWritableOutput, toTemporaryPath } from './output-file';
 import { type ListOptions, MAX_PAGE_SIZE, printPages } from './paging';
 

@@ -13,10 +13,11 @@ import { describePolicyRetention, describePolicyRun } from '@quorate/core/descri
 import { AppError } from '@quorate/core/errors/app-error';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { createProgressDisplay } from '../view/progress';
 import { formatCoverage, formatPolicies, formatPolicy } from '../view/vm-backup-policies';
-import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import { defineCommand, printResult, validateInput } from './command';
 import { SELECTOR_OPTION, withLabelOptions } from './labels';
 import { type ListOptions, printPages, withPaging } from './paging';
 import { defineResourceCommand } from './resource-commands';

@@ -8,10 +8,11 @@ import {
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
 import { z } from 'zod';
+import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatBytes, formatTimeAgo } from '../view/format';
 import { formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { followTask, NO_WAIT_OPTION, type TaskOptions } from './vm-task';
 
 const ID_ARGUMENT = ['<id>', 'ID of the repository (see "quorate backup repository list")'] as const;

@@ -7,7 +7,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { findKeyProblem, splitKeyLines } from '@quorate/core/vms/authorized-keys';
 import type { Command } from 'commander';
 import type { Session } from '../session';
-import { type CommandFactory, defineCommandGroup, readSecretLines, validateInput } from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { defineCommandGroup, readSecretLines, validateInput } from './command';
 import { defineVmTaskCommand, runTask, type TaskOptions } from './vm-task';
 
 /** The values of the cloud-init options. A `--no-` option sets its value to false. */

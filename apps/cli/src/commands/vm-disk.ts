@@ -11,16 +11,9 @@ import { describeDiskState, listVmDisks } from '@quorate/core/descriptions/vm-di
 import { AppError } from '@quorate/core/errors/app-error';
 import { DiskBusSchema, type VmDisk } from '@quorate/core/vms/vm';
 import { type Command, Option } from 'commander';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatVmDisks } from '../view/vm-disks';
-import {
-  type CommandFactory,
-  confirm,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
+import { confirm, defineCommand, defineCommandGroup, parseWholeNumber, printResult, validateInput } from './command';
 import { getResource } from './resource-requests';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';

@@ -8,8 +8,9 @@ import { describeRestore } from '@quorate/core/vm-backups/instant-restore';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { createProgressDisplay } from '../view/progress';
-import { type CommandFactory, confirm, defineCommand, printResult, validateInput } from './command';
+import { confirm, defineCommand, printResult, validateInput } from './command';
 import { runChange } from './vm-change';
 import { VM_ARGUMENT, YES_OPTION } from './vm-task';
 

@@ -7,7 +7,8 @@ import { describeRelay } from '@quorate/core/vms/migration-report';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type { Session } from '../session';
-import { type CommandFactory, confirm, printResult, validateInput } from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { confirm, printResult, validateInput } from './command';
 import { getResource } from './resource-requests';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions } from './vm-task';
 

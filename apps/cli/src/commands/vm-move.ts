@@ -11,7 +11,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { formatChecks } from '@quorate/kit/terminal/check-text';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import { type CommandFactory, confirm, printResult, validateInput } from './command';
+import type { CommandFactory } from '../usage/command-factory';
+import { confirm, printResult, validateInput } from './command';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { type TaskOptions, YES_OPTION } from './vm-task';
 

@@ -10,15 +10,9 @@ import { describeDataPath } from '@quorate/core/vms/nic-queues';
 import { NicModelSchema } from '@quorate/core/vms/vm';
 import { type Command, Option } from 'commander';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { type Column, formatTable } from '../view/table';
-import {
-  type CommandFactory,
-  defineCommand,
-  defineCommandGroup,
-  parseWholeNumber,
-  printResult,
-  validateInput,
-} from './command';
+import { defineCommand, defineCommandGroup, parseWholeNumber, printResult, validateInput } from './command';
 import { getResource } from './resource-requests';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { type TaskOptions, VM_ARGUMENT } from './vm-task';

@@ -18,9 +18,10 @@ import {
 } from '@quorate/core/safety/describe-protection';
 import { pluralize } from '@quorate/core/text/format';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatLines } from '../view/storage';
 import { formatTable } from '../view/table';
-import { type CommandFactory, defineCommand, printResult, validateInput } from './command';
+import { defineCommand, printResult, validateInput } from './command';
 import { followOperation, NO_WAIT_OPERATION, requestTask } from './follow-operation';
 import { VM_SELECTOR_OPTION } from './vm-selection';
 import { parseSize, YES_OPTION } from './vm-task';

@@ -5,8 +5,9 @@ import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { Argument, type Command } from 'commander';
 import { formatErrorJson, formatErrorText } from '../print-error';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { count } from '../view/format';
-import { type CommandFactory, confirm, ExitStatus } from './command';
+import { confirm, ExitStatus } from './command';
 import { MAX_PAGE_SIZE } from './paging';
 import { getResource } from './resource-requests';
 

@@ -2,8 +2,9 @@
 
 import { CreateVmSnapshotInputSchema, VmSnapshotInputSchema, vmKind } from '@quorate/core/api/vms';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatVmSnapshots } from '../view/vms';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { getResource } from './resource-requests';
 import { forEachVm, ONE_NAME_OR_SELECTOR } from './vm-selection';
 import { defineVmTaskCommand, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';

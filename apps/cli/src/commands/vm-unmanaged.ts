@@ -9,9 +9,10 @@ import {
   type UnmanagedVm,
 } from '@quorate/core/api/unmanaged-vms';
 import type { Session } from '../session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatBytes } from '../view/format';
 import { formatTable } from '../view/table';
-import { type CommandFactory, confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
+import { confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { applyLabelChanges } from './labels';
 import { runChange } from './vm-change';
 import { NIC_MAPPING_OPTION, parseNicMapping } from './vm-move';

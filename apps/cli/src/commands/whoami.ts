@@ -1,7 +1,8 @@
 import { formatProjectRoles } from '@quorate/core/access/project-access';
 import { WhoAmISchema } from '@quorate/core/api/session';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatKeyValues } from '../view/table';
-import { type CommandFactory, defineCommand, printResult } from './command';
+import { defineCommand, printResult } from './command';
 /** `quorate account show`: shows the caller's identity, role and scopes, and the replicas of the cluster. */
 export const whoamiCommand: CommandFactory = (run) =>
   defineCommand('show', 'Show your identity, role and scopes.', [

@@ -1,8 +1,9 @@
 // Implements `quorate job worker`, which lists the built-in and external workers that run jobs.
 
 import { ListWorkersOutputSchema } from '@quorate/core/api/workers';
+import type { CommandFactory } from '../usage/command-factory';
 import { formatWorkers } from '../view/workers';
-import { type CommandFactory, defineCommand } from './command';
+import { defineCommand } from './command';
 import { definePagedListCommand } from './declared-commands';
 
 const workerListCommand = definePagedListCommand({

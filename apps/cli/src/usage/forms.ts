@@ -5,7 +5,7 @@
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { Command } from 'commander';
-import type { CommandFactory } from '../commands/command';
+import type { CommandFactory } from './command-factory';
 import { commandNames, commandPath, descend, flattenCommands } from './tree';
 
 const FORMS = new WeakMap<Command, readonly Command[]>();

@@ -3,9 +3,9 @@
 // The pages that a user with the member role sees in place of the pages about the whole cluster.
 
 import { ApiTokensPanel } from '../features/access/api-tokens-panel';
-import { DownloadsPanel } from '../features/downloads/downloads-panel';
 import { ProjectTasksPanel } from '../features/jobs/project-tasks-panel';
 import { ProjectSummaries } from '../features/projects/project-summaries';
+import { DownloadsPanel } from '../features/settings/downloads-panel';
 import { AddVmButtons, VmsPanel } from '../features/vms/vms-panel';
 import { useProject } from '../lib/project-context';
 import { AppFrame } from './app-frame';

@@ -3,11 +3,11 @@
 import { createLazyDialog } from '../components/lazy-dialog';
 import { EventsPanel } from '../features/events/events-panel';
 import { ExampleOffer } from '../features/overview/example-offer';
-import { HostsTable } from '../features/overview/hosts-table';
 import { AdvicePanel } from '../features/overview/problems';
 import { SetupChecklist } from '../features/overview/setup-checklist';
-import { Totals } from '../features/overview/totals';
 import { useQueryFlag } from '../lib/use-query-params';
+import { HostsTable } from './overview-hosts';
+import { Totals } from './overview-totals';
 
 const protectDialog = createLazyDialog(() => import('../components/protect-dialog').then((file) => file.ProtectDialog));
 

@@ -50,6 +50,7 @@ const StateSchema = z
 
 export const PlannedProtectionSchema = z.object({
   name: z.string(),
+  project: z.string(),
   ha: z.object({
     state: StateSchema,
     move: PlannedMigrationSchema.pick({ method: true, reason: true })

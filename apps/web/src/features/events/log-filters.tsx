@@ -13,8 +13,8 @@ import { Button } from '../../ui/button';
 import { FilterField } from '../../ui/filter-field';
 import { Segmented } from '../../ui/segmented';
 import { SelectField } from '../../ui/select-field';
-import { AUDIT_CLASS_LABELS, AUDIT_RESULTS, type AuditFilter, fromFieldTime, toFieldTime } from '../audit/audit-filter';
-import { resultLabel } from '../audit/audit-result';
+import { AUDIT_CLASS_LABELS, AUDIT_RESULTS, type AuditFilter, fromFieldTime, toFieldTime } from './audit-filter';
+import { resultLabel } from './audit-result';
 import { AUDIT_PARAMS, EVENT_PARAMS } from './log-query';
 import type { Log } from './use-log';
 

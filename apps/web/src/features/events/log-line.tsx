@@ -5,7 +5,7 @@ import { EVENT_STYLES } from '../../components/event-styles';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import type { QueryChanges } from '../../lib/use-query-params';
-import { AuditResult } from '../audit/audit-result';
+import { AuditResult } from './audit-result';
 import type { LogItem } from './log-query';
 
 const GRID_CLASSES = 'grid grid-cols-2 gap-x-4 px-4 py-1.5 md:grid-cols-[9rem_8rem_minmax(0,1fr)_minmax(0,9rem)]';

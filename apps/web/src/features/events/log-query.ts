@@ -3,7 +3,7 @@
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { type EventFilter, expandTypes } from '@quorate/core/events/event-filter';
-import { type AuditFilter, readAuditFilter, toEntryId } from '../audit/audit-filter';
+import { type AuditFilter, readAuditFilter, toEntryId } from './audit-filter';
 
 /** The parameters that only one log can evaluate. Each of them excludes the other log. */
 export const EVENT_PARAMS = ['type', 'subject', 'replica'] as const;

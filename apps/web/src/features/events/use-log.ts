@@ -9,7 +9,7 @@ import { useTRPC } from '../../lib/api-context';
 import { useProjectOptions } from '../../lib/project-context';
 import { PAGINATED } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
-import { auditQuery } from '../audit/audit-queries';
+import { auditQuery } from './audit-queries';
 import { mergeEvents } from './event-feed';
 import { holdBack, mergeLogs, readLogFilter, toAuditItem, toEventItem } from './log-query';
 import { useEventStream } from './use-event-stream';

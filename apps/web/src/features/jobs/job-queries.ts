@@ -1,16 +1,13 @@
 // TanStack Query options and cache helpers for jobs and queues.
 
 import type { Job } from '@quorate/core/api/jobs';
-import type { JobPhase } from '@quorate/core/jobs/phase';
 import type { InfiniteData, QueryClient } from '@tanstack/react-query';
 import type { Trpc } from '../../lib/api-context';
 import type { ProjectOptions } from '../../lib/project-context';
-import { ABORT_ON_UNMOUNT, LIVE, LIVE_SLOW, PAGINATED } from '../../lib/query-options';
+import { ABORT_ON_UNMOUNT, LIVE, PAGINATED } from '../../lib/query-options';
 import type { JobFilter } from './job-filter';
 
 const PAGE_SIZE = 100;
-/** The number of failed jobs that are fetched to count the failures of the last 24 hours. */
-export const FAILED_JOBS_LIMIT = 50;
 
 const jobListInput = (filter: JobFilter) => ({ limit: PAGE_SIZE, ...filter });
 
@@ -32,16 +29,6 @@ export const jobListQuery = (trpc: Trpc, filter: JobFilter, projectOptions: Proj
 
 /** Follows one job with its attempts. */
 export const jobQuery = (trpc: Trpc, id: string) => trpc.jobs.show.queryOptions({ id }, LIVE);
-
-/** Follows the newest failed jobs for the overview page. */
-export const newestFailedQuery = (trpc: Trpc, { enabled }: { readonly enabled: boolean }) =>
-  trpc.jobs.list.queryOptions(
-    { phase: 'failed' satisfies JobPhase, limit: FAILED_JOBS_LIMIT },
-    {
-      ...LIVE_SLOW,
-      enabled,
-    },
-  );
 
 type Pages = InfiniteData<{ readonly jobs: readonly Job[]; readonly nextCursor: string | null }>;
 

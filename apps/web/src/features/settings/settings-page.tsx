@@ -2,8 +2,8 @@
 
 import { usePageContext } from '../../components/page-context';
 import { PageSection } from '../../components/page-section';
-import { DownloadsPanel } from '../downloads/downloads-panel';
 import { ClusterSettingsPanel } from './cluster-settings-panel';
+import { DownloadsPanel } from './downloads-panel';
 import { MonitoringPanel } from './monitoring-panel';
 
 /** The cluster settings, the downloads and the endpoints for automation. */

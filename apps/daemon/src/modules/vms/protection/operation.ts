@@ -6,7 +6,6 @@ import { UpdateVmInputSchema } from '@quorate/core/api/vms';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { getMembershipLabel, toMembershipChange } from '@quorate/core/resources/membership';
-import { parseFullName } from '@quorate/core/resources/names';
 import { DowntimeSchema } from '@quorate/core/vms/downtime';
 import { z } from 'zod';
 import {
@@ -76,9 +75,9 @@ const PARTS: Readonly<Record<string, Part>> = {
     start: async ({ vmBackupPolicies, vms }, { name, policy, zone }, context) => {
       const fullName = policy ?? '';
       const label = getMembershipLabel('backup-policy', fullName);
-      await vmBackupPolicies.get(fullName, context.signal).catch((error: unknown) => {
+      await vmBackupPolicies.get(fullName, context.signal).catch(async (error: unknown) => {
         if (!isAppError(error, 'NOT_FOUND')) throw error;
-        const metadata = { name: fullName, project: parseFullName(fullName).project };
+        const metadata = { name: fullName, project: (await vms.get(name, context.signal)).metadata.project };
         const spec = { selector: label, schedule: { cron: DEFAULT_POLICY_CRON, zone } };
         return vmBackupPolicies.create(vmBackupPolicyKind.createSchema.parse({ metadata, spec }), context);
       });

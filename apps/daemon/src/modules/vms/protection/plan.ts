@@ -68,7 +68,8 @@ export const planProtection = async (
     const ha = await planHa(deps, facts, value).catch(
       (error: unknown) => ({ state: 'blocked', move: null, problem: toProblem(error, 'other', signal) }) as const,
     );
-    vms.push({ name, ha, backup: await planBackup(deps, facts, { record: value, pool: ha.move?.pool }) });
+    const backup = await planBackup(deps, facts, { record: value, pool: ha.move?.pool });
+    vms.push({ name, project: value.spec.project, ha, backup });
   }
   const joined = new Set(vms.flatMap(({ backup }) => backup.policy ?? []));
   return {

@@ -3,7 +3,6 @@ import type { Task } from '@quorate/core/api/tasks';
 import { DEFAULT_POLICY_CRON } from '@quorate/core/api/vm-backup-policies';
 import type { ProtectInput, ProtectionPlan } from '@quorate/core/api/vm-protection';
 import { AppError } from '@quorate/core/errors/app-error';
-import { parseFullName } from '@quorate/core/resources/names';
 import { hasPlannedChange, listProtectionProblems, withoutDowntime } from '@quorate/core/safety/describe-protection';
 import { createTicks } from '@quorate/core/schedules/ticks';
 import { pluralize } from '@quorate/core/text/format';
@@ -58,7 +57,7 @@ const toBeginning = (
     enablesHa: ha.state === 'planned',
     backsUp: backup.isDue,
   }));
-  const owners = [...new Set(vms.map(({ name }) => parseFullName(name).project))];
+  const owners = [...new Set(planned.filter(hasPlannedChange).map((vm) => vm.project))];
   const project = owners.length === 1 ? (owners[0] ?? null) : null;
   if (owners.length > 1 && projects.isRestricted)
     throw new AppError('INVALID_INPUT', {

@@ -7,17 +7,17 @@ import type { VmState } from '@quorate/core/vms/vm';
 import { useQuery } from '@tanstack/react-query';
 import { Archive, Cpu, HardDrive, type LucideIcon, MemoryStick, Monitor } from 'lucide-react';
 import type { ReactNode } from 'react';
-import { usePageContext } from '../../components/page-context';
-import { PageLink } from '../../components/page-link';
-import { useTRPC } from '../../lib/api-context';
-import { useHostLoad, useSafety } from '../../lib/compute-queries';
-import { formatBytes, formatCount } from '../../lib/format';
-import { useLive } from '../../lib/live/live-context';
-import { useProjectOptions } from '../../lib/project-context';
-import { LIVE } from '../../lib/query-options';
-import { ProgressBar } from '../../ui/progress-bar';
-import { StatusLabel } from '../../ui/status-label';
-import { VM_STATE_DISPLAY } from '../vms/describe-vm';
+import { usePageContext } from '../components/page-context';
+import { PageLink } from '../components/page-link';
+import { VM_STATE_DISPLAY } from '../features/vms/describe-vm';
+import { useTRPC } from '../lib/api-context';
+import { useHostLoad, useSafety } from '../lib/compute-queries';
+import { formatBytes, formatCount } from '../lib/format';
+import { useLive } from '../lib/live/live-context';
+import { useProjectOptions } from '../lib/project-context';
+import { LIVE } from '../lib/query-options';
+import { ProgressBar } from '../ui/progress-bar';
+import { StatusLabel } from '../ui/status-label';
 
 /** All states, starting with `running`. */
 const STATES = Object.keys(VM_STATE_DISPLAY) as VmState[];
