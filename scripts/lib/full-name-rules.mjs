@@ -5,7 +5,6 @@ const BOUNDARY_FILES = [
   'apps/cli/src/commands/port-forward.ts',
   'apps/daemon/src/api/rest/console-socket.ts',
   'apps/daemon/src/modules/manifests/documents.ts',
-  'apps/daemon/src/modules/vms/protection/router.ts',
   'apps/daemon/src/platform/rpc/project-access.ts',
   'apps/web/src/app/networks/networks-route.tsx',
   'apps/web/src/app/vms/vms-route.tsx',

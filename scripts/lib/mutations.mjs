@@ -15,7 +15,7 @@ const ceph = {
 };
 const procedures = {
   file: 'apps/daemon/src/platform/rpc/procedures.ts',
-  test: 'apps/daemon/src/api/http-server-access.test.ts',
+  test: 'apps/daemon/src/api/http-server-access.int.test.ts',
 };
 
 export const mutations = {

@@ -9,7 +9,7 @@ const SCHEMA = new URL('../../../../docs/reference/manifest.schema.json', import
 const EXAMPLE = new URL('../../../../examples/shop.yaml', import.meta.url);
 
 it('docs/reference/manifest.schema.json matches "quorate export --schema" (UPDATE_DOCS=1 regenerates it)', async () => {
-  const { out, err } = await runCommand(['schema']);
+  const { out, err } = await runCommand(['export', '--schema']);
   expect(err).toBe('');
   if (readEnvironment().UPDATE_DOCS === '1') writeFileSync(SCHEMA, out);
   expect(readFileSync(SCHEMA, 'utf8')).toBe(out);

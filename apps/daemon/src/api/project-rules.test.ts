@@ -21,6 +21,7 @@ const findProblems = (declaration: ProcedureDeclaration): string[] => {
   const { names = [] } = rule;
   const subjects = [
     ...names,
+    ...(rule.nameList === undefined ? [] : [rule.nameList]),
     // The project check reads `metadata.project` only together with a new name that comes first.
     ...(names[0] === NEW_NAME ? ['metadata.project'] : []),
     ...(rule.findOwner ? [ownerField] : []),

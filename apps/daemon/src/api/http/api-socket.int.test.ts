@@ -1,25 +1,19 @@
 import { once } from 'node:events';
 import { createQuorateClient } from '@quorate/client/quorate-client';
 import { type LiveResult, type ServerMessage, SOCKET_PATH } from '@quorate/core/api/socket';
-import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { WebSocket } from 'ws';
-import { type ServedCluster, startSimulator } from '../../../../../sim/src/served/start-simulator';
+import { useRealApi } from '../../main/testing/real-api';
 import type { AppRouter } from '../router';
 
-let cluster: ServedCluster;
-beforeAll(async () => {
-  cluster = await (await startSimulator())();
-  return async () => {
-    await cluster.close();
-    expect(cluster.faults()).toEqual([]);
-  };
-});
+const api = useRealApi('127.0.60.9');
+const getAdminToken = () => api.as.admin.authorization.replace('Bearer ', '');
 
 const connect = (token: string, openSocket = (url: string) => new WebSocket(url)) =>
-  createQuorateClient<AppRouter>({ endpoints: [cluster.url], credentials: token, ports: { openSocket } });
+  createQuorateClient<AppRouter>({ endpoints: [api.url], credentials: token, ports: { openSocket } });
 
 const createToken = (name: string) =>
-  connect(cluster.apiToken).api.access.tokens.create.mutate({ name, role: 'viewer' });
+  connect(getAdminToken()).api.access.tokens.create.mutate({ name, role: 'viewer' });
 
 const follow = (client: ReturnType<typeof connect>, path: string, input?: unknown) => {
   const results: LiveResult[] = [];
@@ -55,7 +49,7 @@ const followKey = async (client: ReturnType<typeof connect>, key: string): Promi
 describe('a client', () => {
   it('gets a subscription and each new result of a query on one connection', async () => {
     const urls: string[] = [];
-    const client = connect(cluster.apiToken, (url) => {
+    const client = connect(getAdminToken(), (url) => {
       urls.push(url);
       return new WebSocket(url);
     });
@@ -65,13 +59,13 @@ describe('a client', () => {
 
   it('gets both over HTTP if the handshake is refused', async () => {
     await followKey(
-      connect(cluster.apiToken, (url) => new WebSocket(`${url}-blocked`)),
+      connect(getAdminToken(), (url) => new WebSocket(`${url}-blocked`)),
       'polled',
     );
   });
 
   it('gets no result that its role may not read', async () => {
-    const { results } = follow(connect((await createToken('viewer')).plaintext), 'access.users.list', {});
+    const { results } = follow(connect((await createToken('reader')).plaintext), 'access.users.list', {});
     await expect.poll(() => results).toEqual([{ errorCode: 'FORBIDDEN' }]);
   });
 
@@ -80,13 +74,13 @@ describe('a client', () => {
     const { results, ended } = follow(connect(plaintext), 'vms.list', {});
     const rejected = expect(ended).rejects.toMatchObject({ code: 'UNAUTHENTICATED' });
     await expect.poll(() => results).toHaveLength(1);
-    await connect(cluster.apiToken).api.access.tokens.revoke.mutate({ id: token.id });
+    await connect(getAdminToken()).api.access.tokens.revoke.mutate({ id: token.id });
     await rejected;
   });
 });
 
 describe('the replica', () => {
-  const open = (origin?: string) => new WebSocket(cluster.url.replace('http', 'ws') + SOCKET_PATH, { origin });
+  const open = (origin?: string) => new WebSocket(api.url.replace('http', 'ws') + SOCKET_PATH, { origin });
   const send = async (...messages: readonly object[]) => {
     const socket = open();
     onTestFinished(() => socket.terminate());
@@ -104,7 +98,7 @@ describe('the replica', () => {
     type: 'live-query',
     id: 1,
     path: 'pools.list',
-    token: cluster.apiToken,
+    token: getAdminToken(),
     refreshMs: 5_000,
   });
 

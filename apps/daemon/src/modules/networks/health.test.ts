@@ -87,7 +87,7 @@ it("neither chooses nor accepts a subnet that hides a host's route", () => {
   const plan = (cidr?: string) =>
     planNetwork({ ...networkKind.spec.parse({ cidr }), project: 'default', name: 'lab' }, [], routes);
   expect(plan().cidr).toBe('10.93.2.0/24');
-  expect(() => plan('10.93.1.0/24')).toThrow('would hide the route to 10.93.0.0/23 of node a');
+  expect(() => plan('10.93.1.0/24')).toThrow('would hide the route to 10.93.0.0/23 of host a');
 });
 
 it('avoids the routes of one untrusted node while it can, but rejects no subnet for them', () => {

@@ -138,6 +138,8 @@ export type ProjectRule = {
    * in one project. With `metadata.name`, it also receives that project in `metadata.project`.
    */
   readonly names?: readonly string[];
+  /** An input field with several names, in any projects. The procedure receives distinct full names. */
+  readonly nameList?: string;
   /** Set if the field `name` or `metadata.name` is the name of an image, whose full name has a different syntax. */
   readonly kind?: 'images';
   /** If true, the selected project must exist. Otherwise, a misspelled project would look like an empty one. */

@@ -72,6 +72,8 @@ export const resolveProjects = async (
     return { input: rawInput, projects: scope };
 
   const input: Record<string, unknown> = { ...rawInput };
+  if (rule.nameList !== undefined && Array.isArray(input[rule.nameList]))
+    input[rule.nameList] = resolveNameList(input[rule.nameList] as unknown[], scope.current, requireRole);
   const call = { input, services, signal, projects: scope };
   const owner = await resolveNames(rule, call, { knownOwner: await findVisibleOwner(actor, rule, call), requireRole });
   const projects =
@@ -157,6 +159,13 @@ const resolveNames = async (
   if (owner !== null && typeof input.confirm === 'string') input.confirm = toFullName(input.confirm, owner, rule.kind);
   return owner;
 };
+
+/** The input schema rejects a name that is not a string. */
+const resolveNameList = (names: readonly unknown[], project: string, requireRole: (project: string) => void) =>
+  [...new Set(names.map((name) => (typeof name === 'string' ? toFullName(name, project) : name)))].map((name) => {
+    if (typeof name === 'string') requireRole(parseFullName(name).project);
+    return name;
+  });
 
 /** The role `member` gives access to no project, even on a route that every user may call. */
 const hasClusterRole = ({ role }: Actor, { access = 'admin' }: ProcedureMeta): boolean =>

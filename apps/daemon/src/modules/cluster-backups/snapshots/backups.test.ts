@@ -131,7 +131,7 @@ describe('choosing a replica for an existing snapshot', () => {
 
     it('throws if no replica has access or the snapshot is not in the object store', () => {
       expect(() => choose([state('n1'), stateWithBucket('n4')])).toThrow('no reachable host has access to s3:b');
-      expect(() => choose([stateWithBucket('n2')], 'n1')).toThrow('n1 has no access to s3:b; replicas with access: n2');
+      expect(() => choose([stateWithBucket('n2')], 'n1')).toThrow('n1 has no access to s3:b; hosts with access: n2');
       expect(() =>
         chooseFetchReplica(copies(['n1', true, 'verified']), {
           states: [stateWithBucket('n1')],

@@ -74,11 +74,11 @@ it('predicts a restart on a healthy node, and asks each node for its bridges onl
 });
 
 it.each([
-  ['node b has no bridge named br0', { bridges: { bridges: [], details: [] } }],
+  ['host b has no bridge named br0', { bridges: { bridges: [], details: [] } }],
   ['host b did not report its network bridges', { bridges: null }],
-  ['node b cannot use VLAN 7', { bridges: toBridges({ isVlanAware: false }) }],
-  ['node b has an MTU of 1500', { bridges: toBridges({ mtu: 1_500 }) }],
-  ['node b has no working network service', { serviceError: 'it has crashed' }],
+  ['host b cannot use VLAN 7', { bridges: toBridges({ isVlanAware: false }) }],
+  ['host b has an MTU of 1500', { bridges: toBridges({ mtu: 1_500 }) }],
+  ['host b has no working network service', { serviceError: 'it has crashed' }],
   ['the mount has no locks', { haProblem: 'the mount has no locks' }],
   ['b has 0 MiB free in storage pool nas', { freeBytes: 0 }],
   ['b does not have storage pool archive', { archiveNodes: ['a'] }],

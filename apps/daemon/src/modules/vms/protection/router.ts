@@ -1,19 +1,10 @@
 // The tRPC and REST routes of the action Protect.
 
 import { TaskSchema } from '@quorate/core/api/tasks';
-import {
-  type PlanProtectionInput,
-  PlanProtectionInputSchema,
-  ProtectInputSchema,
-  ProtectionPlanSchema,
-} from '@quorate/core/api/vm-protection';
+import { PlanProtectionInputSchema, ProtectInputSchema, ProtectionPlanSchema } from '@quorate/core/api/vm-protection';
 import { AppError } from '@quorate/core/errors/app-error';
-import { parseFullName, toFullName } from '@quorate/core/resources/names';
-import type { Actor } from '../../../platform/rpc/actor';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext } from '../../../platform/rpc/procedures';
-import { checkProjectRole } from '../../../platform/rpc/project-access';
-import type { ProjectScope } from '../../../platform/rpc/project-scope';
 import { FILTERED } from '../../resources/admission/route-rules';
 import type { ProtectionService } from './service';
 
@@ -25,24 +16,13 @@ declare module '../../../platform/rpc/services' {
 
 const PATH = '/v1/vm-protection';
 
-/** Converts the names to full names. Throws `FORBIDDEN` unless the caller may change each of these VMs. */
-const resolveNames = <Input extends PlanProtectionInput>(
-  input: Input,
-  { actor, projects }: { readonly actor: Actor; readonly projects: ProjectScope },
-) => {
-  const names = input.names && [...new Set(input.names.map((name) => toFullName(name, projects.current)))];
-  for (const name of names ?? []) {
-    const error = checkProjectRole(actor, { access: 'operator', project: FILTERED }, parseFullName(name).project);
-    if (error !== null) throw error;
-  }
-  return { ...input, names, projects };
-};
+const BY_NAMES = { ...FILTERED, nameList: 'names' };
 
 export const protectionRouter = t.router({
   // A mutation, because the names may not fit into a URL.
   planProtection: operatorProcedure
     .meta({
-      project: FILTERED,
+      project: BY_NAMES,
       record: 'never',
       rest: {
         method: 'POST',
@@ -55,11 +35,11 @@ export const protectionRouter = t.router({
     .input(PlanProtectionInputSchema)
     .output(ProtectionPlanSchema)
     .mutation(({ ctx, input, signal }) =>
-      ctx.services.vmProtection.plan(resolveNames(input, ctx), signal ?? ctx.closing),
+      ctx.services.vmProtection.plan({ ...input, projects: ctx.projects }, signal ?? ctx.closing),
     ),
   protect: operatorProcedure
     .meta({
-      project: FILTERED,
+      project: BY_NAMES,
       rest: {
         method: 'POST',
         path: PATH,
@@ -76,6 +56,6 @@ export const protectionRouter = t.router({
           message: 'a bandwidth limit requires the operator role, because other projects wait for a slow migration',
           hint: 'Protect the VMs without a bandwidth limit.',
         });
-      return ctx.services.vmProtection.start(resolveNames(input, ctx), toMutationContext(ctx, signal));
+      return ctx.services.vmProtection.start({ ...input, projects: ctx.projects }, toMutationContext(ctx, signal));
     }),
 });

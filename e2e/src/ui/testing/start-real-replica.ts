@@ -1,10 +1,10 @@
-/** Gives page and CLI tests one real `quorated` with etcd, QEMU and restic, for what the simulator has no model of. */
+/** Gives page tests one real `quorated` with etcd, QEMU and restic, for what the simulator has no model of. */
 import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { createClients } from '../../../sim/src/served/clients';
-import { ADMINISTRATOR, readApiToken, readPassword } from './administrator';
-import { createNamedCluster } from './cluster';
-import { waitFor } from './wait-for';
+import { createClients } from '../../../../sim/src/served/clients';
+import { ADMINISTRATOR, readApiToken, readPassword } from '../../harness/administrator';
+import { createNamedCluster } from '../../harness/cluster';
+import { waitFor } from '../../harness/wait-for';
 
 export type RealReplica = Awaited<ReturnType<typeof startRealReplica>>;
 
