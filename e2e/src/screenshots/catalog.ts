@@ -93,7 +93,7 @@ export const SCREENSHOTS: readonly Screenshot[] = [
   { name: 'drain-replica', path: ({ memberId }) => `/control-plane?do=drain&of=${memberId}` },
   { name: 'restart-replica', path: ({ memberId }) => `/control-plane?do=restart&of=${memberId}` },
   { name: 'add-replica', path: '/add-host' },
-  { name: 'cluster-backups', path: '/backups', height: TALL },
+  { name: 'cluster-backups', path: '/backups', height: 1_000 },
   { name: 'backup-policy', path: '/backups?tab=policies', prepare: enableContinuousBackup, height: TALL },
   { name: 'compare-backup', path: ({ backupName }) => `/backups?browse=${backupName}&view=compare` },
   { name: 'restore-cluster', path: ({ backupName }) => `/backups?restore=${backupName}`, height: TALL },
