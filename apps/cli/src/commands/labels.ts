@@ -84,6 +84,13 @@ const prepareLabelChange = (kind: ResourceKind, name: string, options: LabelOpti
   };
 };
 
+/** Counts the arguments of `vm label` that are VMs. If nothing would change, the last one is a mistyped label. */
+export const countLabeledVms = (args: readonly string[], { description }: Record<string, unknown>): number => {
+  const firstLabel = args.findIndex((word) => /=|-$/.test(word));
+  if (firstLabel >= 0) return firstLabel;
+  return description === undefined && args.length > 1 ? args.length - 1 : args.length;
+};
+
 export const vmLabelCommand: CommandFactory = (run) =>
   defineCommand('label', 'Change the labels or the description of VMs.', [
     'quorate vm label web1 web2 env=prod team=web',

@@ -21,7 +21,7 @@ type SelectionOptions = Partial<Record<'yes' | 'force' | 'local', boolean>> & { 
 
 type Behavior = {
   /** Splits the arguments into the names of VMs and the command's other arguments. Default: all are names. */
-  readonly countNames?: (args: readonly string[], hasSelector: boolean) => number;
+  readonly countNames?: (args: readonly string[], options: SelectionOptions & Record<string, unknown>) => number;
   /** Handles one VM at a time. A command that can prompt requires this. */
   readonly isSequential?: boolean;
   /** Asks once for all VMs whether to delete them. */
@@ -31,7 +31,7 @@ type Behavior = {
 const MAX_CONCURRENT_VMS = 8;
 
 /** For a command whose first argument is one VM, and is omitted if a selector is specified. */
-export const ONE_NAME_OR_SELECTOR: Behavior = { countNames: (_args, hasSelector) => (hasSelector ? 0 : 1) };
+export const ONE_NAME_OR_SELECTOR: Behavior = { countNames: (_args, { selector }) => (selector === undefined ? 1 : 0) };
 
 /**
  * Returns the names of the selected VMs, without duplicates. Named VMs are not looked up.
@@ -66,7 +66,7 @@ export const forEachVm =
   (run) => {
     const command: Command = createCommand((handler) =>
       run(async (session, { selector, ...options }: SelectionOptions, args) => {
-        const { named, rest } = splitArguments(command, args, behavior.countNames?.(args, selector !== undefined));
+        const { named, rest } = splitArguments(command, args, behavior.countNames?.(args, { ...options, selector }));
         const names = await selectVms(session, { names: named, selector });
         const runFor = (vmSession: Session, name: string, extra: object = {}) =>
           handler(vmSession, { ...options, ...extra } as Parameters<typeof handler>[1], [name, ...rest]);

@@ -21,7 +21,7 @@ import { formatSelected } from '../view/labels';
 import { formatVm, formatVms } from '../view/vms';
 import { confirm, defineCommand, parseWholeNumber, validateInput } from './command';
 import { vmHistoryCommand } from './history';
-import { SELECTOR_OPTION, type SelectorOptions, vmLabelCommand } from './labels';
+import { countLabeledVms, SELECTOR_OPTION, type SelectorOptions, vmLabelCommand } from './labels';
 import type { LocalOption } from './local-read';
 import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { vmExplainCommand } from './placement';
@@ -207,7 +207,7 @@ export const vmCommand = defineResourceCommand(vmKind, {
     forEachVm(vmSetCommand),
     vmCloudInitCommand,
     // A name can neither contain "=" nor end with "-".
-    forEachVm(vmLabelCommand, { countNames: (args) => [...args, '='].findIndex((word) => /=|-$/.test(word)) }),
+    forEachVm(vmLabelCommand, { countNames: countLabeledVms }),
     forEachVm(deleteCommand, { isDeletion: true }),
     ...POWER_COMMANDS,
     withForms(forEachVm(vmWaitCommand), [waitForRestoreCommand]),

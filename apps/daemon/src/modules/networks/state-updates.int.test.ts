@@ -207,7 +207,7 @@ it('names the node that has not applied a change of rules or labels, while other
   const release = createLatch<Enforcement>();
   a.enforce.mockImplementation(async (network) => (network === shop.name ? release.wait(signal) : ENFORCED));
   await write(putVm(4, {}, shop));
-  const pending = { status: 'false', reason: 'Pending', message: 'Node a has not applied the latest change yet.' };
+  const pending = { status: 'false', reason: 'Pending', message: 'Host a has not applied the latest change yet.' };
   expect(await readStatus('web', 'shop')).toMatchObject(pending);
   // The node may have applied the change, so its reversal is not enforced either.
   await expect.poll(() => a.list('member', shop.name).some(({ selectors }) => selectors.length === 0), POLL).toBe(true);
@@ -229,7 +229,7 @@ it("reports a node's own reason, and a network that cannot be sent, only for tha
   await a.refresh(shop.name, 'default');
   expect(await readStatus('web', 'shop', 2)).toMatchObject({
     reason: 'ApplyFailed',
-    message: 'Node a has an error: nft failed.',
+    message: 'Host a has an error: nft failed.',
   });
   a.enforce.mockImplementation(async (network) => ({ isEnforced: network !== shop.name, problem: null }));
   await a.refresh(shop.name);
