@@ -76,7 +76,7 @@ test.describe('the dashboard', () => {
   });
 
   test('shows events from every replica live, and serves Prometheus metrics', async ({ page, eventsPage, cluster }) => {
-    await goTo(page, '/events');
+    await goTo(page, '/events?only=events');
     await expect(eventsPage.eventStream).toContainText('Live');
     const latenciesMs: number[] = [];
     for (const replica of cluster.replicas) {

@@ -31,7 +31,7 @@ const PAGES: readonly (readonly [entry: string, tab?: string])[] = [
   ['Hosts', 'Control plane'],
   ['Access', 'Users'],
   ['Settings', 'Certificates'],
-  ['Settings', 'General'],
+  ['Settings'],
 ];
 
 test.use({ clusterOptions: { name: 'survival-changes', count: 4, founders: 3, block: 43 } });

@@ -67,7 +67,7 @@ test.describe('single sign-on with OIDC', () => {
     await expect(page.getByRole('button', { name: 'Account: Grace Hopper' })).toBeVisible({
       timeout: UI_TIMEOUT_MS,
     });
-    expect(new URL(page.url()).pathname).toMatch(/^\/replicas/);
+    expect(new URL(page.url()).pathname).toMatch(/^\/control-plane/);
     expect(page.url()).not.toContain('code=');
     const { entries } = parseJsonBody(
       await first.call({ path: '/v1/audit?limit=50', token: cluster.adminToken() }),

@@ -145,7 +145,7 @@ test.describe('restoring individual records', () => {
     const restoreResult = await runBackupCommand('restore-records', backupName, '--prefix', 'schedules/gone', '--yes');
     expectSuccess('quorate cluster backup restore-records', restoreResult);
     await call(cluster, 'GET', '/v1/schedules/gone', 200);
-    const id = /undo-records ([0-9a-f]{32})/.exec(restoreResult.stdout)?.[1] ?? '';
+    const id = /restore-records --undo ([0-9a-f]{32})/.exec(restoreResult.stdout)?.[1] ?? '';
     expect((await runBackupCommand('restore-records', '--undo')).stdout).toContain(id);
     expectSuccess(
       'quorate cluster backup restore-records --undo',

@@ -40,7 +40,7 @@ test.describe('quorum recovery in the dashboard', () => {
     survivor(cluster).start(dieAt('recover:clearing'));
     await survivor(cluster).waitReady();
     await page.goto(`${survivor(cluster).publicUrl}/recovery#token=${cluster.adminToken()}`);
-    await expect(page.getByRole('heading', { name: 'The cluster has quorum' })).toBeVisible();
+    await expect(page.getByRole('region', { name: 'Cluster recovery' })).toContainText('the cluster has quorum');
     await saveScreenshot(page, 'recovery-calm-light');
     const earlyAttempt = await survivor(cluster).quorate(['cluster', 'recover', 'apply', '--confirm', 'quorate-0-g2']);
     expect([earlyAttempt.code === 0, earlyAttempt.stderr]).toEqual([

@@ -1,5 +1,5 @@
 // Implements the `quorate cluster backup` subcommands that work on individual records (etcd keys) in a cluster backup:
-// `browse`, `diff`, `restore-records` and `undo-records`.
+// `browse`, `diff` and `restore-records`.
 
 import {
   CompareRecordOutputSchema,

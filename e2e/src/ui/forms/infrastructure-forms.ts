@@ -179,8 +179,8 @@ export const INFRASTRUCTURE_FORMS: readonly FormCase[] = [
   {
     form: 'settings/SettingsDialog',
     path: '/settings',
-    open: byButton('Edit Leases and heartbeats'),
-    fields: { 'node.lease': '1m' },
+    open: byButton('Edit Failover'),
+    fields: { 'HA failover delay': '1m' },
     submit: 'Save',
     procedure: 'settings.update',
   },

@@ -62,8 +62,7 @@ export const UndoNotice = ({ restore, title, onUndone }: UndoNoticeProps) => {
       >
         {restore.undoUntil !== null && (
           <p className="text-soft">
-            You can undo this restore until <TimeText at={restore.undoUntil} />, here or with{' '}
-            <code className="font-mono text-xs">quorate cluster backup undo-records</code>.
+            You can undo this restore until <TimeText at={restore.undoUntil} />.
           </p>
         )}
       </Notice>
