@@ -42,7 +42,7 @@ export const signIn = async (
   await waitForOverview(page);
 };
 
-/** Waits until the Overview page has rendered everything except its charts, which load later. */
+/** Waits until the Overview page has rendered its hosts and its recent events. */
 export const waitForOverview = async (page: Page): Promise<void> => {
   await createDashboardPage(page).tolerance.waitFor();
   await page.getByRole('list', { name: 'Recent events' }).waitFor();

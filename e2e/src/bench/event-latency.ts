@@ -19,7 +19,7 @@ const MIN_ROUNDS = 30;
  * events.
  */
 const EVENT_TIMEOUT_MS = 10_000;
-const PAGES = ['/', '/events'] as const;
+const PAGES = ['/', '/events?only=events'] as const;
 type SeenTexts = { readonly text: string; readonly atMs: number }[];
 
 export const eventLatencyBenchmark: Benchmark = {
@@ -35,7 +35,8 @@ export const eventLatencyBenchmark: Benchmark = {
         await page.getByRole('status', { name: 'Live updates' }).getByText('Live').waitFor();
         // Wait for any recent event, which shows that the list has loaded.
         await page
-          .getByText(/was promoted to voter|was created/)
+          .getByRole('list', { name: /^(Recent events|Log)$/ })
+          .getByRole('listitem')
           .first()
           .waitFor();
         await watchTexts(page);

@@ -1,6 +1,6 @@
 /**
  * The "page" and "script" benchmarks measure the first load of the Overview page for a signed-in user with an empty
- * cache. They report the compressed size of the initial scripts, the size of all scripts including charts and
+ * cache. They report the compressed size of the initial scripts, the size of all scripts including
  * prefetched pages, and the largest contentful paint.
  */
 import type { Page } from '@playwright/test';
@@ -12,6 +12,8 @@ import { defineInterleavedBenchmark } from './interleaved';
 import { formatMs, median } from './stats';
 
 const PAINT_LIMIT_MS = 1_000;
+/** The time that a loaded page needs to prefetch the other pages. */
+const PREFETCH_MS = 5_000;
 const LABEL = 'Overview page, first load';
 
 export const pageLoadBenchmark: Benchmark = {
@@ -40,7 +42,7 @@ export const pageLoadBenchmark: Benchmark = {
       }
       if (scripts === null) throw new Error('no round was run');
       const all = (await measureScriptsKib(first, scripts.all, 'br')).toFixed(0);
-      const note = `${scripts.first.length} files; ${all} KiB in Brotli including charts and prefetched pages`;
+      const note = `${scripts.first.length} files; ${all} KiB in Brotli including prefetched pages`;
       return [
         scriptSizeRow('Brotli', await measureScriptsKib(first, scripts.first, 'br'), note),
         scriptSizeRow('gzip', await measureScriptsKib(first, scripts.first, 'gzip'), `${scripts.first.length} files`),
@@ -100,12 +102,7 @@ const loadOverview = async (
   );
   const paintMs = await page.evaluate(() => (window as unknown as { largestPaintMs?: number }).largestPaintMs);
   if (paintMs === undefined) throw new Error('the browser reported no contentful paint');
-  // The charts may be visible without a click on "Metrics".
-  const chart = page.locator('main figure canvas').first();
-  const metricsButton = page.getByRole('button', { name: 'Metrics' });
-  await chart.or(metricsButton).waitFor();
-  if (await metricsButton.isVisible()) await metricsButton.click();
-  await chart.waitFor();
+  await page.waitForTimeout(PREFETCH_MS);
   await page.evaluate(() => navigator.serviceWorker.ready.then(() => undefined));
   return { scripts: { first, all: [...scripts] }, paintMs };
 };

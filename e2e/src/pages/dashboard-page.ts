@@ -11,8 +11,10 @@ export type DashboardPage = {
   readonly verdict: Locator;
   /** The heading that states the control plane's failure tolerance, such as "Survives 1 more failure". */
   readonly tolerance: Locator;
-  /** Returns a replica's table row, or its card on a narrow screen. */
+  /** Returns a replica's table row on the Overview or the Control plane page. */
   readonly replicaRow: (name: string) => Locator;
+  /** The rows of the Hosts page for the hosts that are online and can run VMs. */
+  readonly onlineVmHosts: Locator;
   /** Returns a replica's entry in the list of joins in progress. */
   readonly join: (name: string) => Locator;
   /** The indicator for live updates, which reads "Live" while the event stream is connected. */
@@ -44,11 +46,12 @@ export const createDashboardPage = (page: Page): DashboardPage => {
     },
     verdict: page.getByRole('region', { name: 'Safety', exact: true }).getByRole('heading'),
     tolerance: page.getByRole('region', { name: 'Failure tolerance' }).getByRole('heading'),
-    replicaRow: (name) =>
-      page
-        .getByRole('region', { name: /^(Replicas|Hosts)$/ })
-        .getByRole('row', { name })
-        .or(page.getByRole('list', { name: 'Replicas' }).getByRole('listitem', { name, exact: true })),
+    replicaRow: (name) => page.getByRole('region', { name: /^(Replicas|Hosts)$/ }).getByRole('row', { name }),
+    onlineVmHosts: page
+      .getByRole('table', { name: 'Hosts', exact: true })
+      .getByRole('row')
+      .filter({ has: page.getByText('Online', { exact: true }) })
+      .filter({ has: page.getByRole('link', { name: /^\d+ VMs?$/ }) }),
     join: (name) => page.getByRole('list', { name: 'Joins in progress' }).getByRole('listitem', { name, exact: true }),
     streamStatus: page.getByRole('status', { name: 'Live updates' }),
     dialog,

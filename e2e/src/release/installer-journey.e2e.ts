@@ -44,7 +44,7 @@ const readSetupData = async (host: SystemdHost) => {
   return { url, secret };
 };
 
-/** Enters the invitation of the open dialog on a host's setup page. */
+/** Enters the invitation that the dashboard shows on a host's setup page. */
 const join = async (host: SystemdHost): Promise<void> => {
   const invitation = await page.getByRole('group', { name: 'Invitation', exact: true }).locator('code').textContent();
   const { url, secret } = await readSetupData(host);
@@ -89,7 +89,9 @@ const runInGuest = async (command: string, output: string): Promise<void> => {
 
 const waitForNodes = async (count: number): Promise<void> => {
   await open('/hosts');
-  await page.getByText(`${count} of ${count} nodes ready`).waitFor();
+  await createDashboardPage(page)
+    .onlineVmHosts.nth(count - 1)
+    .waitFor();
 };
 const waitForRedundancy = async (): Promise<void> => {
   await open('/');
@@ -212,7 +214,8 @@ describe('servers that were installed from the image', { timeout: 3 * TIMEOUT_MS
     await waitForConsole(host, /This host: host-4 \(node\)/);
     await waitForNodes(4);
     await host.powerCut();
-    await page.getByText('3 of 4 nodes ready').waitFor();
+    await page.getByRole('row', { name: 'host-4' }).getByText('Down', { exact: true }).waitFor();
+    expect(await createDashboardPage(page).onlineVmHosts.count()).toBe(3);
     await host.boot();
     await waitForNodes(4);
     await waitForConsole(host, /This host: host-4 \(node\)/);

@@ -196,7 +196,6 @@ test.describe('projects in the dashboard', () => {
     ['Image', '/images', 'own@shop'],
     ['Network', '/networks', 'default.shop'],
     ['SecurityGroup', '/networks?tab=security-groups', 'all.shop'],
-    ['Node', '/hosts', 'quorate-0'],
     ['StoragePool', '/storage', 'local'],
   ] as const) {
     test(`shows a manifest of the kind ${kind}`, async ({ admin }) => {
@@ -205,6 +204,13 @@ test.describe('projects in the dashboard', () => {
       await expect(admin.getByRole('dialog')).toContainText(`kind: ${kind}`);
     });
   }
+
+  test('shows a manifest of the kind Node', async ({ admin }) => {
+    await resetAndGoTo(admin, '/hosts?name=quorate-0&tab=configuration');
+    await press(admin, 'View as YAML');
+    await expect(admin.getByRole('dialog')).toContainText('kind: Node');
+    await admin.keyboard.press('Escape');
+  });
 
   test('never opens a VM of the selected project for a link to a VM of the default project', async ({
     admin,
@@ -238,7 +244,8 @@ test.describe('projects in the dashboard', () => {
       for (const link of links) paths.add(link ?? '/');
       await saveScreenshot(developer, `projects-page${path.replaceAll(/\W+/g, '-')}`);
     }
-    expect(paths.size).toBeGreaterThan(20);
+    // These are the three first paths, ten other pages and tabs, and the six tabs of the VM.
+    expect(paths.size).toBeGreaterThanOrEqual(19);
     await goTo(developer, '/jobs');
     await press(developer, 'vm.create');
     await expect(developer.getByRole('group', { name: 'Payload' })).toContainText('web.shop');

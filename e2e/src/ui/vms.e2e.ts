@@ -61,7 +61,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await createSignInPage(page).signIn(replica.publicUrl, { name: ADMINISTRATOR, password: readPassword(replica) });
     await createDashboardPage(page).tolerance.waitFor();
     await clickThrough(page, 'Hosts');
-    await expect(page.getByText('3 of 3 nodes ready')).toBeVisible(guestWait);
+    await expect(createDashboardPage(page).onlineVmHosts).toHaveCount(3, guestWait);
     await clickThrough(page, 'Storage', 'Images');
     await vmsPage.press('Add image');
     await page.getByLabel('File', { exact: true }).setInputFiles(LINUX_IMAGE);
@@ -215,7 +215,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await clickThrough(page, 'Backups');
     await clickLink(page, 'Policies');
     await vmsPage.press('Create policy…');
-    await page.getByLabel('Name').fill('nightly');
+    await page.getByRole('dialog').getByLabel('Name', { exact: true }).fill('nightly');
     await page.getByRole('checkbox', { name: VM_NAME }).check();
     await page.getByRole('checkbox', { name: /boot test/ }).uncheck();
     await page.getByLabel('Destination').selectOption('Object store (S3)');
@@ -236,7 +236,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await saveScreenshot(page, 'first-vm-backup-repositories');
     await clickLink(page, 'Recovery');
     await expect(page.getByRole('link', { name: 'Configure an object store' })).toBeVisible();
-    await clickLink(page, 'Coverage');
+    await clickLink(page, 'Policies');
     await clickLink(page, VM_NAME);
   });
 
@@ -250,13 +250,14 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     expect(listQemuProcesses(cluster)).toEqual([]);
   });
 
-  test('warns before deleting the node that stores the only copy of a VM backup', async ({ page, cluster }) => {
+  test('refuses to remove the host that stores the only copy of a VM backup', async ({ page, cluster }) => {
     const [backup] = ListVmBackupsOutputSchema.parse(await cluster.replica(0).query('vmBackups.list', {})).backups;
     await clickThrough(page, 'Hosts');
-    await selectAction(page, backup?.place.kind === 'node' ? backup.place.node : '', 'Delete…');
+    await selectAction(page, backup?.place.kind === 'node' ? backup.place.node : '', 'Remove…');
     await expect(page.getByRole('alertdialog')).toContainText(
-      `The node stores the only copy of 2 VM backupsAffected VMs: ${VM_NAME}.`,
+      `stores the only copy of backups of these VMs: ${VM_NAME}.`,
     );
+    await expect(page.getByRole('button', { name: 'Remove host' })).toBeDisabled();
     await saveScreenshot(page, 'first-machine-host-with-backup');
   });
 });
