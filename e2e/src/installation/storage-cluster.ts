@@ -17,7 +17,7 @@ import { log } from './test-hosts';
 export const WAIT = { timeoutMs: 600_000, everyMs: 2_000 };
 export const POLL = { timeout: WAIT.timeoutMs, interval: WAIT.everyMs };
 /** Ceph depends on LVM, whose package scans the disks. In a container, that scan does not finish. */
-const SKIP_LVM_SCAN = 'dpkg-divert --local --no-rename --add /usr/sbin/lvm && ln -s /bin/true /usr/sbin/lvm';
+export const SKIP_LVM_SCAN = 'dpkg-divert --local --no-rename --add /usr/sbin/lvm && ln -s /bin/true /usr/sbin/lvm';
 export const INSTALL_NODE = `${SKIP_LVM_SCAN} && ${INSTALL} && echo 'node: { accel: tcg }' >> /etc/quorate/quorate.yaml`;
 const DISK_BYTES = 3 * 2 ** 30;
 /** The node's settings for the pool. The test uses them only to read the guests' disks. */
