@@ -256,6 +256,8 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'vmBackups.create': '{"vm":"web1"}',
   'vmBackups.restore': '{"as":"web1-again"}',
   ...IMPORT_EXAMPLES,
+  'vms.planProtection': '{"names":["web1"]}',
+  'vms.protect': '{"names":["web1"]}',
   'vms.clone': '{"as":"web2"}',
   'vms.rename': '{"newName":"web2"}',
   'vms.planMove': '{"toProject":"shop"}',
