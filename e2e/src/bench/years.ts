@@ -130,10 +130,10 @@ async function* measure(bench: Bench, amounts: Amounts): AsyncGenerator<ResultRo
   for (const route of ROUTES) routeTimes.set(route, await timeRoute(bench, route));
   yield* await measureIdle(bench);
   yield row('sign-in', await timeOnBothClusters(bench, timeSignIn, slowRounds));
-  for (const noun of ['user', 'job', 'backup'])
+  for (const noun of ['user', 'job', 'cluster backup'])
     yield row(
       `quorate ${noun} list --json`,
-      await timeOnBothClusters(bench, timeCommand(noun, 'list', '--json'), slowRounds),
+      await timeOnBothClusters(bench, timeCommand(...noun.split(' '), 'list', '--json'), slowRounds),
     );
   yield row(
     `start until ready, median of ${slowRounds}`,

@@ -64,13 +64,13 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups
     const explain = () => runCli(`network explain web ${getCluster().networks?.router.address} --protocol icmp`);
     await host?.killService();
     await runCli('vm label web closed-');
-    const warning = `Node ${NODE} cannot pass the change to its network service`;
+    const warning = `Host ${NODE} cannot pass the change to its network service`;
     await expect.poll(() => runCli('network security-group show closed'), POLL).toContain(warning);
     expect(await explain()).toContain(warning);
     await runCli('vm label web closed=yes');
     await host?.startService();
     await expect.poll(explain, POLL).not.toContain('Warning');
-    expect(await runCli('network security-group show closed')).not.toMatch(/Node \S+ |not\s+enforced/);
+    expect(await runCli('network security-group show closed')).not.toMatch(/Host \S+ |not\s+enforced/);
   });
 
   it('that are newer than a restored backup keep blocking until they are rolled back', async () => {

@@ -60,7 +60,7 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
       'is not marked as shared',
     );
     expect(await runCli(1, `storage create nas ${ALL_NODES} --path ${localPath('nas')} --shared`)).toContain(
-      'file locking works across nodes',
+      'file locking works across hosts',
     );
   });
 

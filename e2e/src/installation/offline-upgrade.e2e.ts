@@ -28,7 +28,7 @@ const installArchive = (file: string): string =>
   `cd $(mktemp -d -p /root) && tar -xzf ${file} && sh quorate/install.sh`;
 
 const createCluster = async ([packaged, joined, unpacked, node]: AllHosts): Promise<string> => {
-  const createToken = async (noun: string) => JSON.parse(await packaged.runOrThrow(`quorate ${noun} create --json`));
+  const createToken = async (role = '') => JSON.parse(await packaged.runOrThrow(`quorate host add ${role} --json`));
   await packaged.runOrThrow('dpkg -i /packages/quorate*.deb && systemctl start quorated', WAIT);
   await runInstallCommand(packaged, joined);
   const commands = [
@@ -38,10 +38,10 @@ const createCluster = async ([packaged, joined, unpacked, node]: AllHosts): Prom
     'install -D -m 0600 /dev/null /etc/quorate/quorate.yaml',
     'cp /opt/quorate/quorated.service /opt/quorate/quorate-agent.service /etc/systemd/system/',
     'systemctl daemon-reload',
-    `quorated join --name unpacked --invite ${(await createToken('cluster join-token')).invitation}`,
+    `quorated join --name unpacked --invite ${(await createToken()).invitation}`,
   ];
   await unpacked.runOrThrow(commands.join(' && '), WAIT);
-  await node.runOrThrow((await createToken('node token')).installCommand.replace(/^sudo /, ''), WAIT);
+  await node.runOrThrow((await createToken('--vms-only')).installCommand.replace(/^sudo /, ''), WAIT);
   await waitForVoters(packaged, 3);
   return 'three replicas and a node';
 };
