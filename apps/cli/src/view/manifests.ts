@@ -1,7 +1,12 @@
 /** Formats the plan of `quorate apply`, `quorate apply --diff` and `quorate delete`. */
 
 import type { FieldChange, PlannedResource } from '@quorate/core/api/manifests';
-import { countActions, formatFieldPath, listVmsToRestart } from '@quorate/core/manifests/plan-review';
+import {
+  countActions,
+  formatFieldPath,
+  listMembershipWarnings,
+  listVmsToRestart,
+} from '@quorate/core/manifests/plan-review';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { colorize, type Terminal } from '../terminal';
 import { count } from './format';
@@ -35,6 +40,9 @@ export const formatPlan = (resources: readonly PlannedResource[], terminal: Colo
     return [
       title + formatMarks({ destroysData }, terminal),
       ...changes.flatMap((change) => formatChange(change, terminal)),
+      ...listMembershipWarnings(resource).map(
+        (warning) => `    ${colorize(terminal, 'yellow', `Warning: ${sanitizeLine(warning)}`)}`,
+      ),
     ];
   });
   if (lines.length === 0) return `No changes to ${count(resources.length, 'resource')}.\n`;

@@ -6,6 +6,7 @@ import {
   countActions,
   isChanged,
   isDestructive,
+  listMembershipWarnings,
   listVmsToRestart,
   removesProtection,
   toResourceKey,
@@ -150,7 +151,9 @@ const ApplyButton = ({ preview, isOutdated, run }: PreviewProps & Pick<PlanPanel
   const [isConfirming, setIsConfirming] = useState(false);
   const roleReason = usePageContext().disabledReasonFor('developer');
   const { resources, problems, input } = preview;
-  const risky = resources.filter((resource) => isDestructive(resource) || removesProtection(resource));
+  const risky = resources.filter(
+    (resource) => isDestructive(resource) || removesProtection(resource) || listMembershipWarnings(resource).length > 0,
+  );
   const getPlanReason = (): string | null => {
     if (isOutdated) return 'Preview the changes again.';
     if (problems.length > 0) return 'Correct the problems of the manifest.';
@@ -200,6 +203,7 @@ const describeRisk = (resource: PlannedResource): string =>
     `${capitalize(resource.action)} ${resource.kind} ${resource.name}.`,
     resource.destroysData && 'This permanently destroys data.',
     removesProtection(resource) && 'This removes its deletion protection.',
+    ...listMembershipWarnings(resource),
   ]
     .filter(Boolean)
     .join(' ');
