@@ -57,7 +57,12 @@ export const planJoinConfig = async (
   };
   const edit = (tokenPath: string) => editConfigForJoin(formerText ?? '', { ...base, tokenPath }, configPath);
   // The token's path depends on the data directory, so the configuration is first loaded with a placeholder.
-  const paths = resolvePaths(await loadConfigText(options, configPath, edit(ticket.tokenFile ?? 'pending')));
+  const draft = await loadConfigText(options, configPath, edit(ticket.tokenFile ?? 'pending'));
+  // The configuration may already enable VMs, as it does on the installer image.
+  const { vms, ...otherOptions } = options;
+  if (vms === false && draft.node.enabled)
+    return planJoinConfig({ ...otherOptions, set: [...(options.set ?? []), 'node.enabled=false'] }, ticket);
+  const paths = resolvePaths(draft);
   await requireSupportedData(paths.dataDir);
   // Do not use the `--token-path` file directly, because the daemon's sandbox may hide root's home directory and /tmp.
   const tokenPath = resolve(options.tokenDest ?? join(paths.dataDir, 'cluster-join-token'));

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MemberOutputSchema } from '@quorate/core/api/member-operations';
 import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
-import { parseInvitation } from '@quorate/core/join/invitation';
+import { mayRunVms, parseInvitation } from '@quorate/core/join/invitation';
 import { parseDurationMs } from '@quorate/core/text/duration';
 import { toFilePermissionError } from '@quorate/kit/file-permission-error';
 import { formatJoinChecks } from '@quorate/kit/terminal/check-text';
@@ -81,7 +81,7 @@ const joinWithRole = async (options: JoinOptions): Promise<void> => {
   const name = options.name ?? invitation?.name;
   if (invitation?.role !== 'node') {
     const witness = options.witness === true || invitation?.witness === true;
-    const vms = options.vms !== false && invitation?.vms !== false && !witness;
+    const vms = options.vms !== false && !witness && mayRunVms(invitation ?? {});
     return join({ ...options, ...(name && { name }), witness, vms });
   }
   if (options.checkOnly || options.json || options.witness || options.vms === false || !options.restart)

@@ -21,6 +21,7 @@ import { enableNodeInConfig } from '../config/enable-node-in-config';
 import { DEFAULT_CONFIG_PATH } from '../config/load-config';
 import { resolvePaths } from '../config/paths';
 import { readReplicaFile } from '../main/replica-agent';
+import { allowVms } from '../modules/cluster/join/pushed-join';
 import { enableNetworkService } from './install-network';
 import { ensureFeaturePackages, ensureQemu, type QemuHost } from './install-qemu';
 import { type LocalApi, openLocalApi } from './local-api';
@@ -106,6 +107,7 @@ export const startNode = async (options: ConfigOptions, write: Write): Promise<v
   if (agent !== null) return enableAgent(getAgentDir(dataDir), agent.name, print);
 
   await saveSetting(getConfigPath(options), print);
+  await allowVms(dataDir);
   if ((await readLocalState(adminSocket)) !== null || (await isDefaultServiceActive(options)))
     return enableReplica(options, dataDir, print);
   // Starting the daemon here would create a new cluster on a host that may be meant to join one.

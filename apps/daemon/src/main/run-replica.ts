@@ -161,11 +161,11 @@ const startAndServe = async (baseOptions: RunOptions, run: RunContext): Promise<
     { options: baseOptions, handlers, closer },
     { ...createLocalPort(baseOptions, run), addresses: () => handlers.addresses },
   );
-  const agent = startReplicaAgent(baseOptions, run);
   // An etcd process left by a killed run still holds the ports and the data, so stop it before anything uses them.
   const orphan = await reapOrphan(paths.etcdDataDir);
   if (orphan.kind === 'ended') baseOptions.logger.warn({ etcdPid: orphan.pid }, 'stopped a leftover etcd process');
   const options = await applyPushedJoin(baseOptions, run.runLog);
+  const agent = startReplicaAgent(options, run);
   const report = run.runLog.step;
   await resumeRecovery(options, recoveryJournal, { failpoint: options.failpoint, report, signal });
   const journal = await openJournalAndResumeRestore({

@@ -76,6 +76,13 @@ export const findWitnessBlocker = (
     : `With ${voters.length} voters, at most ${maxWitnesses} can be ${maxWitnesses === 1 ? 'a witness' : 'witnesses'}. Otherwise, a quorum could consist only of witnesses, which cannot become the leader.`;
 };
 
+/** Returns the settings with the member as a witness. The caller has checked `findWitnessBlocker`. */
+export const withWitness = (duties: Duties, name: string): Duties => ({
+  ...duties,
+  preferred: duties.preferred === name ? null : duties.preferred,
+  witnesses: [...duties.witnesses.filter((entry) => entry !== name), name],
+});
+
 type LeadershipChange = { readonly name: string; readonly leadership: Leadership; readonly members: readonly Member[] };
 
 /**
@@ -94,11 +101,12 @@ export const withLeadership = (duties: Duties, { name, leadership, members }: Le
       message: `${name} cannot be a witness. ${blocker}`,
       hint: 'Add voters first, or change an existing witness back to a regular voter.',
     });
+  if (leadership === 'never') return withWitness(duties, name);
   const otherPreferred = duties.preferred === name ? null : duties.preferred;
   return {
     ...duties,
     preferred: leadership === 'preferred' ? name : otherPreferred,
-    witnesses: [...duties.witnesses.filter((entry) => entry !== name), ...(leadership === 'never' ? [name] : [])],
+    witnesses: duties.witnesses.filter((entry) => entry !== name),
   };
 };
 

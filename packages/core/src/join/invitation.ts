@@ -37,13 +37,16 @@ export const InvitationSchema = z.object({
   clusterToken: z.string().min(1).max(128).optional(),
   /** Absent in the invitation of a replica. The cluster checks the kind of the token, and does not rely on this field. */
   role: z.literal('node').optional(),
-  /** The options of `quorated join` with the same names. The cluster does not enforce them. */
+  /** The cluster makes a witness of a host that uses a witness's token. The host applies `mayRunVms` itself. */
   witness: z.literal(true).optional(),
   vms: z.literal(false).optional(),
   /** The name of the host that the invitation replaces. */
   name: MemberNameSchema.optional(),
 });
 export type Invitation = Omit<z.infer<typeof InvitationSchema>, 'v'>;
+
+/** Returns false if a host that joins with this invitation must run no VMs, even if it is configured to. */
+export const mayRunVms = ({ witness, vms }: Pick<Invitation, 'witness' | 'vms'>): boolean => !witness && vms !== false;
 
 /**
  * Encodes an invitation for `quorated join --invite`.

@@ -30,6 +30,8 @@ export const JoinRecordSchema = z.object({
   undoneReason: z.string().nullable(),
   /** True if the learner becomes a standby instead of a voter. Such a join also ends in the phase `promoted`. */
   standby: z.boolean().optional(),
+  /** True if the new voter becomes a witness. */
+  witness: z.boolean().optional(),
   /** The serial numbers of the certificates issued to the joiner, which are revoked if the join is rolled back. */
   certificates: z.array(z.string()).optional(),
   /** The results of the cluster's checks in the last `prepare` request. */

@@ -1,6 +1,7 @@
 // Tests the cluster's side of a join against a real single-member etcd. The preflight checks are stubbed, and the
 // learners are added to etcd but never started.
 
+import type { Member } from '@quorate/core/cluster/member';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { PeerIdentity } from '@quorate/pki/types';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -46,6 +47,20 @@ const peerIdentityOf = (joiner = first): PeerIdentity => ({
   generation: 1,
   memberName: joiner.name,
   publicKeySha256: joiner.publicKeySha256,
+});
+
+it('admits a witness as a witness, and rejects one too many without using the token', async () => {
+  const request = { kind: 'cluster', witness: true, maxUses: 2 } as const;
+  const { token, plaintext } = await replica.tokenService.create(request, makeMutationContext());
+  const members = () => [{ name: 'n0', role: 'voter', leadership: 'any' } as Member];
+  const side = replica.createSideWith({ members });
+  await side.prepare(prepareRequest(first, plaintext), SOURCE_ADDRESS, NEVER_ABORTED);
+  const { record } = await side.admit(commitRequest(first, plaintext), SOURCE_ADDRESS, NEVER_ABORTED);
+  expect(record.witness).toBe(true);
+  await expect(side.prepare(prepareRequest(second, plaintext), SOURCE_ADDRESS, NEVER_ABORTED)).rejects.toThrow(
+    'n2 cannot join as a witness',
+  );
+  expect((await replica.token(token.id)).uses).toHaveLength(1);
 });
 
 describe('prepare', () => {

@@ -6,7 +6,8 @@
  * cluster never sees the joining host's private key. Every step can be retried with the same join ID on any replica.
  */
 
-import { type JoinPhase, phasesPassed } from '@quorate/core/cluster/join-saga';
+import { findWitnessBlocker } from '@quorate/core/cluster/duties';
+import { isJoinLive, type JoinPhase, phasesPassed } from '@quorate/core/cluster/join-saga';
 import type { Member } from '@quorate/core/cluster/member';
 import { findStandbyBlocker, findStandbyVersionBlocker } from '@quorate/core/cluster/standby';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
@@ -91,7 +92,10 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
     requireTokenName(token.value, request.joiner.name);
     const stored = await loadJoinRecord(deps, request.joiner, signal);
     await requireFreeUse(deps, { token: token.value, joiner: request.joiner }, signal);
-    if (!stored?.value.admittedAtMs) requireStandbySupport(deps, token.value, request.joiner);
+    if (!stored?.value.admittedAtMs) {
+      requireStandbySupport(deps, token.value, request.joiner);
+      if (token.value.witness) await requireRoomForWitness(deps, request.joiner, signal);
+    }
     const members = await deps.etcd.memberList({ signal });
     const queuePosition = await positionInQueue(deps, request.joiner, signal);
     const checks = await deps.runChecks(request, { members, queuePosition }, signal);
@@ -237,6 +241,7 @@ const consumeToken = async (
   const members = await deps.etcd.memberList({ signal });
   requireUnique(members, joiner);
   const admissionAt = await requireFrontOfQueue(deps, { stored, joiner, members }, signal);
+  if (token.value.witness) await requireRoomForWitness(deps, joiner, signal);
   const record: JoinRecord = {
     ...stored.value,
     joiner,
@@ -245,13 +250,14 @@ const consumeToken = async (
     progressedAtMs: nowMs,
     updatedAtMs: nowMs,
     ...(token.value.standby ? { standby: true } : {}),
+    ...(token.value.witness && { witness: true }),
   };
   const use = { joinId: joiner.joinId, memberName: joiner.name, atMs: nowMs, from };
   const updatedToken = { ...token.value, uses: [...token.value.uses, use] };
   const admitted = await deps.joins.admit({ join: stored, record, token, updatedToken, admissionAt }, { signal });
   if (!admitted)
     throw new AppError('JOIN_QUEUED', {
-      message: 'another replica was admitted first; this join is queued',
+      message: 'another host was admitted first; this join is queued',
       data: { position: 2 },
     });
   deps.failpoint('admit:admitted');
@@ -282,6 +288,25 @@ const requireStandbySupport = (
   const blocker =
     findStandbyVersionBlocker([{ name, etcdVersion: versions.etcd }]) ?? (standby ? findStandbyBlocker(members) : null);
   if (blocker !== null) throw new AppError('JOIN_VERSION_INCOMPATIBLE', { message: blocker });
+};
+
+/** Throws `CONFLICT` if the witnesses, including those that are still joining, would be a majority of the voters. */
+const requireRoomForWitness = async (deps: ClusterSideDeps, { name }: Joiner, signal: AbortSignal): Promise<void> => {
+  const { records } = await deps.joins.list({ signal });
+  const joining = records.flatMap(({ value }) => (value.witness && isJoinLive(value.phase) ? [value.joiner.name] : []));
+  const witnesses = [...new Set([...joining, name])];
+  const blocker = findWitnessBlocker(
+    [
+      ...(deps.members?.() ?? []).filter((member) => !witnesses.includes(member.name)),
+      ...witnesses.map((witness) => ({ name: witness, role: 'voter', leadership: 'never' }) as const),
+    ],
+    name,
+  );
+  if (blocker !== null)
+    throw new AppError('CONFLICT', {
+      message: `${name} cannot join as a witness. ${blocker}`,
+      hint: 'Add other hosts to the control plane first, or use an invitation for another role.',
+    });
 };
 
 const requireUnique = (members: readonly EtcdMember[], joiner: Joiner): void => {
@@ -322,7 +347,7 @@ const requireFrontOfQueue = async (
     await deps.joins.reserve({ ...stored.value, updatedAtMs: view.nowMs }, stored, { signal });
   const position = ahead.length + 1;
   throw new AppError('JOIN_QUEUED', {
-    message: `waiting for another replica to finish joining (position ${position} in the queue)`,
+    message: `waiting for another host to finish joining (position ${position} in the queue)`,
     data: { position },
   });
 };

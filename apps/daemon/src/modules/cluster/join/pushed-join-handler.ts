@@ -44,8 +44,11 @@ export type PushedJoinHandlerDeps = {
   readonly restartSoon: () => void;
 };
 
+/** With `vms: false`, the host runs no VMs after the join, even if `node.enabled` is set. */
+type JoinInput = HostJoinInput & Pick<PushedJoin, 'vms'>;
+
 export type PushedJoinHandler = {
-  readonly join: (input: HostJoinInput, signal: AbortSignal) => Promise<HostJoinOutput>;
+  readonly join: (input: JoinInput, signal: AbortSignal) => Promise<HostJoinOutput>;
   readonly state: () => Promise<HostJoinState>;
 };
 
@@ -84,7 +87,7 @@ export const createPushedJoinHandler = (deps: PushedJoinHandlerDeps): PushedJoin
 
 const checkAndAccept = async (
   deps: PushedJoinHandlerDeps,
-  input: HostJoinInput,
+  input: JoinInput,
   signal: AbortSignal,
 ): Promise<HostJoinOutput> => {
   const validated = await validateRequest(deps, input);
@@ -104,7 +107,7 @@ const checkAndAccept = async (
         data: { ...failure.data, failed },
       });
     }
-    await accept(deps, validated);
+    await accept(deps, { ...validated, vms: input.vms });
     deps.logger.info(
       { name: validated.name, tokenId: validated.tokenId, cpUrls: validated.ticket.urls },
       'received a request to join a cluster; restarting to begin the join',
@@ -130,7 +133,7 @@ const validateRequest = async (deps: PushedJoinHandlerDeps, input: HostJoinInput
   if (!token.ok) throw new AppError('JOIN_TOKEN_INVALID', { message: 'the join token is malformed or mistyped' });
   if (caFingerprint === deps.localCaFingerprint())
     throw new AppError('CONFLICT', {
-      message: `this host is already a replica of that cluster (${deps.localName})`,
+      message: `this host already belongs to that cluster (${deps.localName})`,
       hint: 'Specify a different host.',
     });
   const existingState = await readJoinerState(deps.dataDir);
@@ -169,7 +172,7 @@ const runChecks = async (
  */
 const accept = async (
   deps: PushedJoinHandlerDeps,
-  { ticket, tokenId, name, clusterToken }: ValidatedRequest,
+  { ticket, tokenId, name, clusterToken, vms }: ValidatedRequest & Pick<JoinInput, 'vms'>,
 ): Promise<void> => {
   const tokenPath = joinPath(deps.dataDir, 'cluster-join-token');
   const before = currentOverrides(await readPushedJoin(deps.dataDir));
@@ -184,6 +187,7 @@ const accept = async (
     name,
     formerName: before?.name === deps.localName ? before.formerName : deps.localName,
     clusterToken,
+    vms,
     before,
     requestedAtMs: deps.clock.now(),
     endedAtMs: null,

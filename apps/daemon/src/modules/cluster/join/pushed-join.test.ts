@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { type Config, ConfigSchema } from '@quorate/core/config/schema';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import {
+  allowVms,
   currentOverrides,
   describePushedJoin,
   finishPushedJoin,
@@ -12,6 +13,7 @@ import {
   withPushedJoin,
   writePushedJoin,
 } from './pushed-join';
+import { saveRejoinTicket } from './rejoin-ticket';
 
 const CLUSTER_CA = `sha256:${'c1'.repeat(32)}`;
 const OWN_CA = `sha256:${'0f'.repeat(32)}`;
@@ -87,6 +89,21 @@ describe('withPushedJoin', () => {
       ...file,
       etcd: { ...file.etcd, name: 'rack-4', cluster_token: 'blue' },
     });
+  });
+
+  it('runs no VMs if the invitation allowed none, also after a rejoin, until they are allowed again', async () => {
+    const file = config({}, { node: { enabled: true } });
+    const runsVms = async (hasJoinState: boolean, caFingerprint = CLUSTER_CA) =>
+      (await boot({ hasJoinState, caFingerprint, config: file })).node.enabled;
+    const pushed = makePushedJoin({ vms: false });
+    await writePushedJoin(dataDir, { ...pushed, phase: 'failed' });
+    expect(await runsVms(false, OWN_CA)).toBe(true);
+    await writePushedJoin(dataDir, pushed);
+    expect([await runsVms(true), await runsVms(false)]).toEqual([false, false]);
+    await saveRejoinTicket({ ...pushed, dataDir, nowMs: NOON_MS }, { ...pushed, token: 'secret' });
+    expect([await runsVms(true), await runsVms(false)]).toEqual([false, false]);
+    await allowVms(dataDir);
+    expect(await runsVms(false)).toBe(true);
   });
 
   it('keeps the name of a successful join after the cluster has rotated its CA', async () => {

@@ -21,6 +21,8 @@ const ConfigOverridesSchema = z.object({
   formerName: z.string(),
   /** The etcd cluster token, or null to use the configured one. */
   clusterToken: z.string().nullable(),
+  /** False overrides `node.enabled`, because the invitation allowed no VMs. */
+  vms: z.literal(false).optional(),
 });
 type ConfigOverrides = z.infer<typeof ConfigOverridesSchema>;
 
@@ -124,8 +126,16 @@ export const withPushedJoin = async (config: Config, startup: StartupState): Pro
 /** Returns the overrides that currently apply, which a later join must keep in case it fails. */
 export const currentOverrides = (pushed: PushedJoin | null): ConfigOverrides | null => {
   if (pushed === null || pushed.phase !== 'joined') return pushed?.before ?? null;
-  const { caFingerprint, name, formerName, clusterToken } = pushed;
-  return { caFingerprint, name, formerName, clusterToken };
+  const { caFingerprint, name, formerName, clusterToken, vms } = pushed;
+  return { caFingerprint, name, formerName, clusterToken, vms };
+};
+
+/** Lets `node.enabled` apply again on a host whose invitation allowed no VMs, from the next start. */
+export const allowVms = async (dataDir: string): Promise<void> => {
+  const pushed = await readPushedJoin(dataDir);
+  if (pushed === null || (pushed.vms ?? pushed.before?.vms) === undefined) return;
+  const before = pushed.before && { ...pushed.before, vms: undefined };
+  await writePushedJoin(dataDir, { ...pushed, vms: undefined, before });
 };
 
 const UNRECORDED_ROLLBACK: Failure = {
@@ -135,10 +145,11 @@ const UNRECORDED_ROLLBACK: Failure = {
 };
 
 const toJoinConfig = (config: Config, pushed: PushedJoin): Config => {
-  const { initial_cluster: _, ...etcd } = applyOverrides(config, pushed).etcd;
+  const overridden = applyOverrides(config, pushed);
+  const { initial_cluster: _, ...etcd } = overridden.etcd;
   const { token: _inline, ...clusterJoin } = config.cluster_join ?? { timeout: DEFAULT_JOIN_TIMEOUT_MS };
   return {
-    ...config,
+    ...overridden,
     etcd: { ...etcd, mode: 'join' },
     cluster_join: {
       ...clusterJoin,
@@ -155,8 +166,9 @@ const toJoinConfig = (config: Config, pushed: PushedJoin): Config => {
 const toJoinedConfig = (config: Config, overrides: ConfigOverrides): Config =>
   config.etcd.mode === 'join' || config.etcd.name !== overrides.formerName ? config : applyOverrides(config, overrides);
 
-const applyOverrides = (config: Config, { name, clusterToken }: ConfigOverrides): Config => ({
+const applyOverrides = (config: Config, { name, clusterToken, vms }: ConfigOverrides): Config => ({
   ...config,
+  node: { ...config.node, enabled: vms ?? config.node.enabled },
   etcd: { ...config.etcd, name, ...(clusterToken === null ? {} : { cluster_token: clusterToken }) },
 });
 

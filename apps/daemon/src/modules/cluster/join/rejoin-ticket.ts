@@ -38,6 +38,7 @@ export const saveRejoinTicket = async (
     ...request,
     formerName,
     clusterToken: null,
+    vms: before?.vms,
     before,
     requestedAtMs: nowMs,
     endedAtMs: null,

@@ -167,7 +167,7 @@ const toHostError = (url: URL, response: JsonResponse): AppError => {
   if (!problem.success || !/^[A-Z][A-Z_]{1,63}$/.test(problem.data.code))
     return unreachableError(
       url,
-      `responded with HTTP status ${response.status} and does not appear to be a Quorate replica`,
+      `responded with HTTP status ${response.status} and does not appear to be a Quorate host`,
     );
   const { code, detail, hint, data } = problem.data;
   if (code === 'UNAUTHENTICATED' || code === 'FORBIDDEN' || code === 'RATE_LIMITED' || code === 'SESSION_EXPIRED')

@@ -104,7 +104,7 @@ export const createReplicaHandlers = (deps: ReplicaHandlersDeps, checks: Cluster
       // Fail before the token is consumed, because certificates cannot be issued without the CA key.
       if (deps.ca().keyPem === null)
         throw new AppError('CA_KEY_MISSING', {
-          message: `replica ${deps.self().name} does not have the CA private key yet`,
+          message: `host ${deps.self().name} does not have the CA private key yet`,
         });
       const csr = await readCsr(request.csrPem);
       if (csr.publicKeySha256 !== request.joiner.publicKeySha256)
@@ -155,7 +155,7 @@ export const createReplicaHandlers = (deps: ReplicaHandlersDeps, checks: Cluster
       const { keyPem } = deps.ca();
       if (keyPem === null)
         throw new AppError('CA_KEY_MISSING', {
-          message: `replica ${deps.self().name} does not have the CA private key`,
+          message: `host ${deps.self().name} does not have the CA private key`,
         });
       const member = (await deps.etcd.memberList({ signal })).find((candidate) => candidate.name === peer.memberName);
       if (!member) throw new AppError('FORBIDDEN', { message: `${peer.memberName} is not a member of this cluster` });

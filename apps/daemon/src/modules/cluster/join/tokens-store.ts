@@ -30,6 +30,7 @@ export const JoinTokenRecordSchema = z.object({
   expiresAtMs: z.number().int(),
   maxUses: z.number().int().positive(),
   standby: z.boolean().optional(),
+  witness: z.boolean().optional(),
   /** The name of the dead host whose replacement the token admits. */
   replaces: z.string().optional(),
   revokedAtMs: z.number().int().nullable(),

@@ -67,7 +67,7 @@ export const createJoinTokens = (deps: TokensDeps) => ({
     if (blocker !== null)
       throw new AppError('CONFLICT', {
         message: blocker,
-        hint: 'Check the versions of the replicas with "quorate cluster member list".',
+        hint: 'Check the versions of the hosts with "quorate cluster member list".',
       });
     const id = formatTokenId(idempotency.seed('join token id').subarray(0, TOKEN_ID_BYTES));
     const plaintext = formatJoinToken({
@@ -87,6 +87,7 @@ export const createJoinTokens = (deps: TokensDeps) => ({
       expiresAtMs: nowMs + (input.ttl ?? JOIN_TOKEN_TTL_MS.default),
       maxUses: input.maxUses ?? 1,
       ...(input.standby ? { standby: true } : {}),
+      ...(input.witness && { witness: true }),
       revokedAtMs: null,
       uses: [],
     };
@@ -160,7 +161,7 @@ export const createJoinTokens = (deps: TokensDeps) => ({
 const requireConsistentRoles = ({ kind, standby, witness, vms }: CreateJoinTokenInput): void => {
   if (kind === 'node' && (standby || witness || vms === false))
     throw new AppError('INVALID_INPUT', {
-      message: 'the options standby, witness and vms apply only to join tokens for replicas, not to tokens for nodes',
+      message: 'the options standby, witness and vms do not apply to hosts that only run VMs',
     });
   if (witness && (standby || vms))
     throw new AppError('INVALID_INPUT', { message: 'a witness cannot be a standby or run VMs' });

@@ -61,6 +61,15 @@ describe('a learner that never starts', () => {
     ]);
   });
 
+  it('finishes the join of a promoted witness only after its role is stored', async () => {
+    const memberId = (await cluster.etcd.status()).memberId.toString(16);
+    await cluster.admit(joinNumber, url(joinNumber), { witness: true, phase: 'catching-up', memberId });
+    await expect(round({ registerWitness: () => Promise.reject(new Error('no quorum')) })).rejects.toThrow('no quorum');
+    const witnesses: string[] = [];
+    await round({ registerWitness: async (name: string) => witnesses.push(name) });
+    expect([witnesses, (await cluster.record(joinNumber)).phase]).toEqual([[`n${joinNumber}`], 'promoted']);
+  });
+
   it('is kept after recent progress, even if only this replica received the report', async () => {
     await cluster.admitLearner(joinNumber, url(joinNumber));
     await cluster.clock.advance(EVICT_AFTER_MS);

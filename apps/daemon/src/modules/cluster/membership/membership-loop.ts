@@ -38,6 +38,8 @@ export type MembershipDeps = ObserveDeps & {
     standby: { readonly name: string; readonly memberId: string },
     signal: AbortSignal,
   ) => Promise<void>;
+  /** Records that a new voter is a witness. The function must be idempotent. */
+  readonly registerWitness?: (name: string, signal: AbortSignal) => Promise<unknown>;
   /** Signals that the members have changed, so that the cluster status is refreshed. */
   readonly onChange: () => void;
 };
@@ -144,6 +146,8 @@ const removeIfPresent = async (deps: MembershipDeps, memberId: string, signal: A
 const finishPromoted = async (deps: MembershipDeps, join: Stored<JoinRecord>, signal: AbortSignal): Promise<void> => {
   const record: JoinRecord = { ...join.value, phase: 'promoted', updatedAtMs: deps.clock.now() };
   for (const passed of phasesPassed(join.value.phase, 'catching-up')) deps.failpoint(`admit:${passed}`);
+  // This comes first, because a later round repeats these steps only while the join is unfinished.
+  if (record.witness) await deps.registerWitness?.(record.joiner.name, signal);
   if (!(await deps.joins.finish({ join, record }, { signal }))) return;
   deps.failpoint('admit:promoted');
   if (!record.standby)

@@ -2,8 +2,10 @@
  * Assembles the membership service of a replica: the operations on members and leadership that the API exposes, the
  * membership loop and the handling of rejoin requests.
  */
+
 import { randomBytes } from 'node:crypto';
 import type { PromoteMemberOutput, TransferLeadershipOutput } from '@quorate/core/api/cluster';
+import { withWitness } from '@quorate/core/cluster/duties';
 import { previewLeadership } from '@quorate/core/cluster/leadership';
 import type { LeadershipPreview, RemovalPreview } from '@quorate/core/cluster/reports';
 import type { BoundWork } from '@quorate/core/jobs/waits-for';
@@ -190,6 +192,8 @@ const createRoundDeps = (
     policy: { maxLagEntries: config.membership.promote_max_lag, evictAfterMs: config.membership.evict_after },
     undoJoin,
     registerStandby: (standby, signal) => registerStandby(context, standby, signal),
+    registerWitness: (name, signal) =>
+      context.stores.duties.change(async (duties) => ({ duties: withWitness(duties, name) }), signal),
     onChange,
     getContact: (memberId) => {
       const contact = observer.getPeerReport(memberId);

@@ -77,6 +77,16 @@ describe('the setup service', () => {
     expect(pushedJoin.join.mock.calls[0]?.[0]).toMatchObject({ name: expected, force: false });
   });
 
+  it.each([
+    [{}, undefined],
+    [{ vms: false }, false],
+    [{ witness: true }, false],
+  ] as const)('joins with the roles %o and vms: %s', async (fields, vms) => {
+    const { setup, pushedJoin } = createHost();
+    await setup.join({ secret, invitation: invite(fields) }, caller);
+    expect(pushedJoin.join.mock.calls.map(([input]) => input.vms)).toEqual([vms]);
+  });
+
   it('accepts only one of two concurrent operations', async () => {
     const { setup, joinAsNode, restore } = createHost();
     const input = await recovery();

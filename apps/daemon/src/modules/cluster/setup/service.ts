@@ -5,7 +5,7 @@
 import type { SetupJoinInput, SetupJoinOutput, SetupRecoverInput, SetupStatus } from '@quorate/core/api/setup';
 import type { RecoveryKitContent } from '@quorate/core/cluster-backups/recovery/kit';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
-import { type Invitation, parseInvitation } from '@quorate/core/join/invitation';
+import { type Invitation, mayRunVms, parseInvitation } from '@quorate/core/join/invitation';
 import type { Logger } from '@quorate/kit/logger';
 import { createMutex } from '@quorate/kit/mutex';
 import { decryptKit, parseKit } from '@quorate/pki/recovery-kit';
@@ -129,6 +129,6 @@ const requestJoin = async (
   const name = input.name ?? invitation.name ?? deps.hostName;
   const request = { cpUrls, token, caFingerprint, clusterToken, name, force: false, checkOnly: false };
   if (role === 'node') await deps.joinAsNode({ name, invitation }, signal);
-  else await deps.pushedJoin.join(request, signal);
+  else await deps.pushedJoin.join(mayRunVms(invitation) ? request : { ...request, vms: false }, signal);
   return { name, role, clusterUrl: deps.toDashboardUrl(cpUrls[0] ?? '') };
 };
