@@ -125,8 +125,8 @@ const joinAt = async (
   const existing = await readNodeIdentity(dir);
   if (existing !== null && existing.clusterId !== clusterId)
     throw new AppError('CONFLICT', {
-      message: 'this host is already a node of another cluster',
-      hint: `Delete the node from the other cluster, delete ${identityPath(dir)}, and retry.`,
+      message: 'this host already belongs to another cluster',
+      hint: `Remove the host from the other cluster, delete ${identityPath(dir)}, and retry.`,
     });
   // The key is saved before it is used, so that a join whose response was lost is retried with the same key.
   const pendingFile = join(dir, 'joining.key');

@@ -181,6 +181,6 @@ const withCliHint = (error: AppError): AppError => {
 };
 
 const HINTS_BY_REASON: Readonly<Record<string, string>> = {
-  tls: 'The TLS certificate of the endpoint is not trusted. Specify the cluster CA with --ca-fingerprint or --ca-file. To print the fingerprint, run "quorated ca fingerprint" on a replica.',
+  tls: 'The TLS certificate of the endpoint is not trusted. Specify the cluster CA with --ca-fingerprint or --ca-file. To print the fingerprint, run "quorated ca fingerprint" on a host of the cluster.',
   'not-quorate': 'Use the API port of a replica. The default is 8080. Ports 8443 and 2379 are for internal traffic.',
 };

@@ -216,7 +216,7 @@ const createCaMismatchError = async (
   if (successor !== null)
     return new AppError('JOIN_FINGERPRINT_MISMATCH', {
       message: `${request.host}:${request.port} reports that the pinned CA has been rotated, and that the current CA is ${successor}`,
-      hint: 'Compare that fingerprint with the output of "quorated ca fingerprint" on a replica. If they match, pass it with --ca-fingerprint, or create a new invitation.',
+      hint: 'Compare that fingerprint with the output of "quorated ca fingerprint" on a host of the cluster. If they match, pass it with --ca-fingerprint, or create a new invitation.',
       data: { expected, presented, successor },
     });
   return new AppError('JOIN_FINGERPRINT_MISMATCH', {

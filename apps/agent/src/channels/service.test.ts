@@ -44,7 +44,7 @@ describe('a channel between two nodes', () => {
     const log = vi.fn();
     expect(await withNodeChannel(links, { ...GRANT, log }, ({ id }) => open(id).then(isEchoed))).toBe(true);
     expect(client.getLinkBytes()).toBeGreaterThan(DATA.length);
-    expect(log.mock.lastCall?.[0]).toContain('node a cannot connect to node b: node.transfer_ports is empty');
+    expect(log.mock.lastCall?.[0]).toContain('host a cannot connect to host b: node.transfer_ports is empty');
   });
 
   it("passes the server's error to the client", async () => {

@@ -114,7 +114,7 @@ export const createLinks = (
   const listeners: ((node: string) => void)[] = [];
   const requireWire = (node: string): Wire => {
     const wire = wires.get(node)?.at(-1);
-    if (wire === undefined) throw nodeUnreachableError(node, 'is not connected to this replica');
+    if (wire === undefined) throw nodeUnreachableError(node, 'is not connected to this host');
     return wire;
   };
 
@@ -125,18 +125,18 @@ export const createLinks = (
         context.signal.aborted || isAppError(signal.reason, 'STOPPING') || isAppError(signal.reason, 'JOB_LEASE_LOST');
       const request = { name: call.name, input, ...(operation === undefined ? {} : { operation }) };
       const response = await requireWire(node).request(request, { signal, onProgress, isLeaving });
-      return parseResponse(call.output, response, `the response from node ${node} to ${call.name}`);
+      return parseResponse(call.output, response, `the response from host ${node} to ${call.name}`);
     },
     open: async ({ node, stream }, input, signal) => {
       const wire = requireWire(node);
       const count = (delta: number) => streamCounts.set(wire, (streamCounts.get(wire) ?? 0) + delta);
       if ((streamCounts.get(wire) ?? 0) >= MAX_STREAMS_PER_LINK)
-        throw new AppError('RATE_LIMITED', { message: `this replica has too many streams open to node ${node}` });
+        throw new AppError('RATE_LIMITED', { message: `this host has too many streams open to host ${node}` });
       count(1);
       const opened = await wire.request({ name: stream.name, input }, { signal }).finally(() => count(-1));
       if (!(opened instanceof Duplex))
         throw new AppError('NODE_UNSCHEDULABLE', {
-          message: `node ${node} did not return a stream for the ${stream.name} request`,
+          message: `host ${node} did not return a stream for the ${stream.name} request`,
         });
       count(1);
       if (opened.closed) count(-1);
@@ -156,13 +156,13 @@ export const createLinks = (
     const wire = openWire(socket, {
       isInitiator: false,
       largeRequests: [claimRequests.renew.name, fencingSyncRequest.name],
-      toConnectionError: (cause) => nodeUnreachableError(node, 'lost its connection to this replica', cause),
+      toConnectionError: (cause) => nodeUnreachableError(node, 'lost its connection to this host', cause),
       serve: async ({ name, input }, { signal }) => {
         const handler = handlers.get(name);
         const rejection =
           checkAccess() ??
           (handler === undefined
-            ? new AppError('NOT_FOUND', { message: `this replica does not support the ${name} request` })
+            ? new AppError('NOT_FOUND', { message: `this host does not support the ${name} request` })
             : null);
         if (rejection !== null) throw rejection;
         return withRateLimit({ node, name }, async () => handler?.(input, { node, signal }));
@@ -203,7 +203,7 @@ const createRateLimiter = () => {
     const bucket = usage.buckets.get(name) ?? { tokens: burst, atMs };
     const tokens = Math.min(burst, bucket.tokens + ((atMs - bucket.atMs) * perSecond) / 1_000);
     if (tokens < 1 || usage.inProgress >= MAX_CONCURRENT_REQUESTS)
-      throw new AppError('RATE_LIMITED', { message: `node ${node} is sending too many requests` });
+      throw new AppError('RATE_LIMITED', { message: `host ${node} is sending too many requests` });
     usage.buckets.set(name, { tokens: tokens - 1, atMs });
     usage.inProgress += 1;
     try {
@@ -222,4 +222,4 @@ const parseResponse = <S extends z.ZodType>(schema: S, response: unknown, descri
 };
 
 const nodeUnreachableError = (node: string, problem: string, cause?: unknown): AppError =>
-  new AppError('NODE_UNREACHABLE', { message: `node ${node} ${problem}`, cause, data: { node } });
+  new AppError('NODE_UNREACHABLE', { message: `host ${node} ${problem}`, cause, data: { node } });

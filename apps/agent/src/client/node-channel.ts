@@ -97,7 +97,7 @@ export const withLastingChannel = async <I extends z.ZodType, T>(
   }
 };
 
-const endedError = (): AppError => new AppError('CANCELLED', { message: 'the transfer between the nodes has ended' });
+const endedError = (): AppError => new AppError('CANCELLED', { message: 'the transfer between the hosts has ended' });
 
 /** Opens both ends of a channel until the signal aborts, and tries to connect the nodes directly. */
 const openChannel = async <I extends z.ZodType>(
@@ -128,6 +128,6 @@ export const tryDirectConnection = async (
     return null;
   } catch (error) {
     if (!isAppError(error, 'NODE_PEER_UNREACHABLE')) throw error;
-    return `node ${client} cannot connect to node ${server}: ${error.message.slice(0, MAX_REASON_LENGTH)}`;
+    return `host ${client} cannot connect to host ${server}: ${error.message.slice(0, MAX_REASON_LENGTH)}`;
   }
 };

@@ -34,7 +34,7 @@ export const withRemoteRepository = async <T>(
   const { client, server } = channel;
   if (client === server) return use(destination);
   const location =
-    destination.kind === 'pool' ? `in storage pool ${destination.pool.name} on node ${server}` : 'in the object store';
+    destination.kind === 'pool' ? `in storage pool ${destination.pool.name} on host ${server}` : 'in the object store';
   const id = randomHex(16);
   const finished = new AbortController();
   const signal = AbortSignal.any([channel.signal, finished.signal]);

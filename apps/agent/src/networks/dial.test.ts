@@ -42,7 +42,7 @@ describe('a tunnel to a guest on a bridge', () => {
   it('reports the cause of a failure once', async () => {
     expect(await dial({ assigned: ADDRESS, route: { type: 'local' } }).catch(errorChain)).toEqual([
       expect.stringMatching(/^cannot connect to port \d+ of VM web$/),
-      `${ADDRESS} is an address of the node`,
+      `${ADDRESS} is an address of the host`,
     ]);
   });
 });

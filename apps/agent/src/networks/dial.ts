@@ -112,7 +112,7 @@ const dialBridge = async ({ clock, runTool }: DialDeps, { vm, nic, port, signal 
   const getRoute = async (address: string) =>
     RoutesSchema.parse(await query('route', 'get', address).catch(() => []))[0];
   if (nic.address !== null) {
-    if ((await getRoute(nic.address))?.type === 'local') throw new Error(`${nic.address} is an address of the node`);
+    if ((await getRoute(nic.address))?.type === 'local') throw new Error(`${nic.address} is an address of the host`);
     return connectTcp(nic.address, port, signal);
   }
   const reported = vm.guestAgent?.nics.find(({ mac }) => mac === nic.mac)?.addresses.filter((ip) => isIPv4(ip)) ?? [];
@@ -134,7 +134,7 @@ const dialBridge = async ({ clock, runTool }: DialDeps, { vm, nic, port, signal 
   const address = (await findAddress()) ?? (await resolveReported().then(findAddress));
   if (address === undefined)
     throw new Error(
-      `the guest's address is unknown (install the QEMU guest agent, and give the node an address in network ${nic.network.name})`,
+      `the guest's address is unknown (install the QEMU guest agent, and give the host an address in network ${nic.network.name})`,
     );
   const socket = await connectTcp(address, port, signal);
   if ((await findAddress().catch(() => undefined)) === address) return socket;

@@ -151,7 +151,7 @@ const createSender = (context: SyncContext, { copies, service, config, socketPat
     const nodeIndex = getNodeIndex();
     // The service keeps its last settings, so a corrupt file neither disconnects guests nor removes their rules.
     if (protectedEndpoints === null || (nodeIndex === null && ports.length > 0))
-      throw new Error('the node has not received its network configuration from a replica');
+      throw new Error('the host has not received its network configuration from the control plane');
     const settings = {
       ...{ nodeIndex, ports, protectedEndpoints },
       forwardAddress: config.forward_address,

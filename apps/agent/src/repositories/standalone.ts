@@ -44,7 +44,9 @@ export const serveRepositories = (
   const { handle, serve, dispatch } = createDispatcher({ clock, logger, signal });
   const channels = createChannelService({ handle, serve, dispatch }, { getHost: () => address, ports });
   const getDriver = (): never => {
-    throw new AppError('POOL_UNUSABLE', { message: 'a replica can access a storage pool only through a node' });
+    throw new AppError('POOL_UNUSABLE', {
+      message: 'a storage pool can be accessed only through a host that runs VMs',
+    });
   };
   const context = { channels, clock, dir, handle, searchPath, serve, signal };
   createRepositoryService(context, { pools: { getDriver }, proxySettings });

@@ -341,7 +341,7 @@ describe.skipIf(installedQemu === null)('the data of a live migration', { tags: 
     onTestFinished(() => restartH1());
     await expectTaskSucceeds('migrate');
     expect(await migrateAndCountBytes()).toBeGreaterThan(DATA_BYTES);
-    expect((await getStatus()).lastMigration?.relayReason).toMatch(/^node r0 cannot connect to node h1/);
+    expect((await getStatus()).lastMigration?.relayReason).toMatch(/^host r0 cannot connect to host h1/);
     await expectTaskSucceeds('migrate');
     expect((await getStatus()).lastMigration?.relayReason).toBeNull();
     await typeAndExpect('CW', 'disk 1');

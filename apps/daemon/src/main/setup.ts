@@ -91,8 +91,8 @@ const requireFresh = async ({ etcd, self }: ReplicaContext, host: Host, signal: 
     images: await count(keysForKind('compute/images').prefix),
     files: await count(keys.files),
     keys: await count(keysForKind('kv/keys').prefix),
-    'other nodes': nodes.kvs.filter(({ key }) => key !== nodeKeys.getKey(self().name)).length,
-    'other replicas': (await etcd.memberList({ signal })).length - 1,
+    'other hosts that run VMs': nodes.kvs.filter(({ key }) => key !== nodeKeys.getKey(self().name)).length,
+    'other hosts in the control plane': (await etcd.memberList({ signal })).length - 1,
   };
   const found = Object.entries(counts).flatMap(([label, number]) => (number > 0 ? [label] : []));
   if (found.length > 0)

@@ -183,7 +183,7 @@ it('reports a pool whose directory is missing, until the pool is deleted', SLOW_
   await put(keysForResource('pools').getKey('nas'), pool);
   await expect
     .poll(() => findCheck('POOL_UNUSABLE'), POLL_OPTIONS)
-    .toMatchObject({ title: 'Storage pool nas is unusable on 1 node.' });
+    .toMatchObject({ title: 'Storage pool nas is unusable on 1 host.' });
   await runEtcdctl(replica, 'del', keysForResource('pools').getKey('nas'));
   await expect.poll(() => findCheck('POOL_UNUSABLE'), POLL_OPTIONS).toBeUndefined();
 });

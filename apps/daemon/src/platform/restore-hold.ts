@@ -50,7 +50,7 @@ export const onHoldError = (refusal: string): AppError =>
   new AppError('CLUSTER_ON_HOLD', { message: `the cluster is on hold after a restore or a recovery, so ${refusal}` });
 
 export const vmsOnHoldError = (): AppError =>
-  onHoldError('no VM can be changed until every node has reported or is confirmed as off');
+  onHoldError('no VM can be changed until every host has reported or is confirmed as off');
 
 const toHold = (kv: KeyValue | null | undefined): Hold | null => {
   const review = kv && tryDecode(reviewCodec, kv);

@@ -57,6 +57,6 @@ export const requireSpareBytes = async (
   if (spareBytes >= bytes) return;
   throw new AppError('DISK_FULL', {
     message: `${action} requires ${formatBytes(bytes)} in ${path}, but only ${formatBytes(spareBytes)} is available (excluding the space reserved for etcd and running VMs)`,
-    hint: 'Free up space on that disk, or migrate VMs to another node or storage pool. Then retry.',
+    hint: 'Free up space on that disk, or migrate VMs to another host or storage pool. Then retry.',
   });
 };

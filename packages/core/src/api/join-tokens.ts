@@ -48,7 +48,7 @@ export const CreateJoinTokenInputSchema = JoinTokenFieldsSchema.refine(
   ({ kind, maxUses = 1 }) => kind === 'node' || maxUses <= JOIN_TOKEN_MAX_USES,
   {
     path: ['maxUses'],
-    message: `must be at most ${JOIN_TOKEN_MAX_USES} for replicas`,
+    message: `must be at most ${JOIN_TOKEN_MAX_USES} for hosts of the control plane`,
   },
 );
 export type CreateJoinTokenInput = z.output<typeof CreateJoinTokenInputSchema>;

@@ -102,7 +102,7 @@ describe('describeStall', () => {
       { phase: 'learner-added', isUp: false },
     ],
     ['caught up and waiting for etcd to allow the promotion', { lagEntries: 1000n }],
-    ['waiting for another replica to finish joining', { phase: 'reserved', queuePosition: 1, idleMs: 0 }],
+    ['waiting for another host to finish joining', { phase: 'reserved', queuePosition: 1, idleMs: 0 }],
     ['waiting at position 3 in the join queue', { phase: 'reserved', queuePosition: 3 }],
     ['the joining replica has made no progress for 12 s', { phase: 'checked' }],
   ])('returns %s', (text, overrides) => {

@@ -67,7 +67,7 @@ export const describeStall = (facts: StallFacts): string | null => {
   if (phase === 'promoted' || phase === 'undone') return null;
   if (queuePosition !== null)
     return queuePosition === 1
-      ? 'waiting for another replica to finish joining'
+      ? 'waiting for another host to finish joining'
       : `waiting at position ${queuePosition} in the join queue`;
   if (idleMs < STALLED_AFTER_MS) return null;
   const idle = formatSeconds(idleMs);

@@ -19,14 +19,13 @@ export const joinErrors = {
     trpc: 'FORBIDDEN',
     exit: 77,
     remedy:
-      'The responding host belongs to a different cluster, or the connection is being intercepted. Compare the fingerprint with the output of "quorated ca fingerprint" on a replica.',
+      'The responding host belongs to a different cluster, or the connection is being intercepted. Compare the fingerprint with the output of "quorated ca fingerprint" on a host of the cluster.',
   },
   JOIN_UNREACHABLE: {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 69,
-    remedy:
-      'Check that the address points to the replica listener (port 8443 by default) and that no firewall blocks it.',
+    remedy: 'Check that the address points to the cluster port (8443 by default) and that no firewall blocks it.',
   },
   JOIN_CHECK_FAILED: {
     http: 412,
@@ -63,7 +62,7 @@ export const joinErrors = {
     trpc: 'CONFLICT',
     exit: 75,
     remedy:
-      'A cluster certificate has expired or is not valid yet. If it is the CA certificate, run "quorate cluster rotate --ca" on a replica, then join again.',
+      'A cluster certificate has expired or is not valid yet. If it is the CA certificate, run "quorate cluster rotate --ca" on a host of the cluster, then join again.',
   },
   JOIN_CLOCK_SKEW: {
     http: 409,
@@ -75,7 +74,7 @@ export const joinErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Another replica is joining, so this join is queued. The join token is still valid.',
+    remedy: 'Another host is joining, so this join is queued. The join token is still valid.',
   },
   JOIN_NOT_ACTIVE: {
     http: 410,

@@ -166,7 +166,7 @@ describe('the cause of an incident', () => {
         published: unusable('nfs'),
         outages: [{ ...outage('web', 'n0', 'stalled'), pools: ['nfs'] }],
       },
-      ['warning Host n2 is down.', 'critical Storage pool nfs is unusable on 1 node.'],
+      ['warning Host n2 is down.', 'critical Storage pool nfs is unusable on 1 host.'],
     ],
     [
       'a backup destination',

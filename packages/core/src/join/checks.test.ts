@@ -250,7 +250,7 @@ const cases: readonly [
   ],
   ['one unreachable address out of three', dial(ok, ok, { kind: 'refused' }), 'warn', /10\.0\.0\.12:2380 refused/],
   ['no address at all', dial(), 'fail', /no address to test/, 'JOIN_CHECK_FAILED'],
-  ['an empty queue', evaluateQueue({ position: null, joining: null }), 'pass', /no other replica is joining/],
+  ['an empty queue', evaluateQueue({ position: null, joining: null }), 'pass', /no other host is joining/],
   ['a queue', evaluateQueue({ position: 2, joining: 'n3' }), 'warn', /n3 is joining, and this host is at position 2/],
 ];
 

@@ -125,7 +125,7 @@ export const evaluateVoters = ({
   return failCheck({
     ...common,
     detail: `${names} ${down.length === 1 ? 'is' : 'are'} unreachable, and etcd adds a member only when all ${voters} voters are reachable`,
-    fix: `Start ${names}. If a replica is permanently gone, remove it first with "quorate cluster member remove ${down[0]}".`,
+    fix: `Start ${names}. If a host is permanently gone, remove it first with "quorate cluster member remove ${down[0]}".`,
     code: 'MEMBERSHIP_NOT_STABLE',
   });
 };
@@ -363,7 +363,7 @@ export const evaluateDial = ({
     return warnCheck({
       ...common,
       detail,
-      fix: 'Start the unreachable replica, or allow this host to connect to its port.',
+      fix: 'Start the unreachable host, or allow this host to connect to its port.',
     });
   const isWrongHost = dials.some(({ result }) => result.kind === 'wrong-host');
   const unresolved = dials.find(({ result }) => result.kind === 'failed' && result.reason === 'dns')?.target;
@@ -376,7 +376,7 @@ export const evaluateDial = ({
 };
 
 /**
- * Warns if the joiner must wait for another join. `position` starts at 1, and is null if no other replica is joining.
+ * Warns if the joiner must wait for another join. `position` starts at 1, and is null if no other host is joining.
  */
 export const evaluateQueue = ({
   position,
@@ -386,7 +386,7 @@ export const evaluateQueue = ({
   readonly joining: string | null;
 }): JoinCheck => {
   const common = { id: 'queue', side: 'cluster' } as const;
-  if (position === null) return passCheck({ ...common, detail: 'no other replica is joining' });
+  if (position === null) return passCheck({ ...common, detail: 'no other host is joining' });
   const detail = `${joining ?? 'another replica'} is joining, and this host is at position ${position} in the join queue`;
   return warnCheck({ ...common, detail, fix: 'No action is needed. The join continues automatically.' });
 };

@@ -151,7 +151,7 @@ const isRunningOrFinished = async ({ store }: IdempotencyDeps, { id, mutation }:
 /** Marks an error that occurred after the change had started, so the change may have been applied. */
 const withUnknownOutcome = (error: AppError): AppError =>
   new AppError(error.code, {
-    message: 'the change may have been applied, but the replica could not confirm it',
+    message: 'the change may have been applied, but the host could not confirm it',
     hint: 'Send the request again with the same Idempotency-Key to get the result. "quorate cluster status" shows the state of the cluster.',
     cause: error,
     data: { ...error.data, outcome: 'unknown' },

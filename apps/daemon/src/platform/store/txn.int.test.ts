@@ -345,7 +345,7 @@ describe('commit in a cluster of three members', () => {
     for (const member of cluster.members) if (member !== survivor) await member.kill();
     await expect(create(survivor?.client ?? leader.client, 'c/lost', 'mine')).rejects.toMatchObject({
       code: 'NO_QUORUM',
-      hint: expect.stringContaining('Start the replicas'),
+      hint: expect.stringContaining('Start the hosts'),
     });
   });
 });

@@ -302,7 +302,7 @@ const diagnoseTimeout = async (
     if (status === null)
       return new AppError('ETCD_UNAVAILABLE', { message: "this replica's etcd did not respond in time", cause, data });
     if (status.leaderId === 0n) {
-      const message = 'this replica cannot accept writes: too few voters are reachable';
+      const message = 'this host cannot accept writes: too few voters are reachable';
       return new AppError('NO_QUORUM', { message, hint: mayBeApplied ? HINT_UNKNOWN : HINT_NOT_APPLIED, cause, data });
     }
     if (await confirmsReads(deps, write.signal)) break;
@@ -312,9 +312,9 @@ const diagnoseTimeout = async (
 };
 
 const HINT_UNKNOWN =
-  'Start the replicas that are down. Quorum was lost during the write, so it may or may not have been applied. When quorum is restored, check the result and retry if needed.';
+  'Start the hosts that are down. Quorum was lost during the write, so it may or may not have been applied. When quorum is restored, check the result and retry if needed.';
 const HINT_NOT_APPLIED =
-  'Start the replicas that are down. Nothing was written. Retry when a majority of voters is available.';
+  'Start the hosts that are down. Nothing was written. Retry when a majority of voters is available.';
 
 const confirmsReads = (
   deps: { readonly etcd: Pick<EtcdClient, 'get'> },

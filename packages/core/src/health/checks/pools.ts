@@ -60,7 +60,7 @@ export const poolChecks = {
     example: [{ pool: 'nas', node: 'host-4', reason: 'its file system may not be mounted' }],
     describe: (directories) => ({
       severity: 'critical',
-      title: `${countPools(directories)} unusable on ${pluralize(new Set(directories.map(({ node }) => node)).size, 'node')}.`,
+      title: `${countPools(directories)} unusable on ${pluralize(new Set(directories.map(({ node }) => node)).size, 'host')}.`,
       impact:
         'A host cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused. Its HA VMs wait too, unless another host can use the pool and the pool is on Ceph, NFS 4.1 or NFS 4.2.',
       evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),

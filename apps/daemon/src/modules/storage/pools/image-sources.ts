@@ -45,7 +45,7 @@ export const resolveSource = async (deps: PoolsDeps, input: ImageRequest, signal
   const hasRange = input.offset !== undefined || input.length !== undefined;
   if (pool !== undefined) await findPool(deps, pool, signal);
   if (node !== undefined && !(await deps.nodes(signal)).some((candidate) => candidate.name === node))
-    throw new AppError('NOT_FOUND', { message: `host ${node} does not exist`, hint: 'Run "quorate node list".' });
+    throw new AppError('NOT_FOUND', { message: `host ${node} does not exist`, hint: 'Run "quorate host list".' });
   const usesNodes = await isNodeImportAvailable(deps, signal);
   if (!usesNodes && (vm !== undefined || sha512 !== undefined || hasRange))
     throw new AppError('CONFLICT', {

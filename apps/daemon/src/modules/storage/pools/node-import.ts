@@ -60,7 +60,7 @@ export const chooseImportTarget = async (
   if (best !== undefined) return { node: best.name, pool: toImportPool(pool.place) };
   throw new AppError('NODE_UNREACHABLE', {
     message: `no host of storage pool ${pool.place.name} is ready to import an image`,
-    hint: 'An import requires a ready host with QEMU. Run "quorate node list".',
+    hint: 'An import requires a ready host with QEMU. Run "quorate host list".',
   });
 };
 

@@ -85,7 +85,7 @@ export const createImportTransfer = (deps: VmsDeps) => ({
   /** Throws `IMPORT_SOURCE_INVALID`, `IMAGE_INVALID`, `UNSUPPORTED` for a missing tool, or `NODE_UNREACHABLE`. */
   decompressImport: async (input: z.infer<typeof CompressedStartSchema>, signal: AbortSignal) => {
     const message = 'no host with QEMU is ready to decompress the source';
-    let failure: unknown = new AppError('NODE_UNREACHABLE', { message, hint: 'Run "quorate node list".' });
+    let failure: unknown = new AppError('NODE_UNREACHABLE', { message, hint: 'Run "quorate host list".' });
     const nodes = (await deps.nodes(signal)).filter((node) => isInService(node) && node.qemuVersion !== null);
     for (const { name: node } of nodes.slice(0, 3))
       try {

@@ -1,5 +1,5 @@
 /**
- * The VMs' part of the hold after a restore. It waits until every node has reported or is confirmed as off, and then
+ * The VMs' part of the hold after a restore. It waits until every host has reported or is confirmed as off, and then
  * brings all VM records up to date in one pass. See "After a restore" in DESIGN.md.
  */
 import { isDeepStrictEqual } from 'node:util';

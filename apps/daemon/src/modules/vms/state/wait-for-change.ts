@@ -67,8 +67,8 @@ const readProgress = async (
   if (change !== undefined && change.generation > generation) return SUPERSEDED;
   if (generation > metadata.generation)
     throw new AppError('INVALID_INPUT', {
-      message: `VM ${name} has not reached generation ${generation}; its generation is ${metadata.generation}`,
-      hint: 'Specify the generation from the response to a start, a stop or an edit.',
+      message: `VM ${name} has no change number ${generation}; its latest change is number ${metadata.generation}`,
+      hint: 'Specify the number that was returned by a start, a stop or an edit.',
     });
   if (task !== null && CHANGE_JOB_KINDS.includes(task.kind))
     return task.isDone ? APPLIED : describeJob(await getPendingJob(deps, record, signal));
