@@ -17,8 +17,6 @@ import { test as base } from './testing/drill-fixtures';
 const UPDATE_TIMEOUT_MS = 15_000;
 /** After an outage or a slow response, a silent replica counts as slow for up to 30 seconds before it is down. See `probe.ts`. */
 const OUTAGE_TIMEOUT_MS = 30_000 + UPDATE_TIMEOUT_MS;
-/** The dashboard probes the replica that it has left every 15 seconds. See `use-home-replica.ts`. */
-const RETURN_TIMEOUT_MS = 15_000 + UPDATE_TIMEOUT_MS;
 const isolated = await hasNamespaces();
 const partitionMethod = isolated ? 'by dropping packets' : 'simulated by freezing; a real partition needs root and ip';
 
@@ -70,7 +68,7 @@ test.describe(`dashboard failover when the replica is partitioned (${partitionMe
   }) => {
     const first = cluster.replica(0);
     await heal(cluster, 0);
-    await expect(switchBackButton(page, first.name)).toBeVisible({ timeout: RETURN_TIMEOUT_MS });
+    await expect(switchBackButton(page, first.name)).toBeVisible({ timeout: UPDATE_TIMEOUT_MS });
     expect(await failover.getServingReplica()).not.toBe(first);
     await expect(dashboard.tolerance).toContainText('Survives 1 more failure', { timeout: UPDATE_TIMEOUT_MS });
     expect(await failover.getServingReplica()).not.toBe(first);
@@ -109,7 +107,7 @@ test.describe(`dashboard failover when the replica is partitioned (${partitionMe
       timeoutMs: 20_000,
       description: `${first.name} to be ready again`,
     });
-    await expect(switchBackButton(page, first.name)).toBeVisible({ timeout: RETURN_TIMEOUT_MS });
+    await expect(switchBackButton(page, first.name)).toBeVisible({ timeout: UPDATE_TIMEOUT_MS });
     expect(await page.evaluate(() => 'notReloaded' in window)).toBe(true);
   });
 });
