@@ -214,7 +214,10 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
 
   it('imports a compressed backup from standard input, which cannot start until it is confirmed', async () => {
     const imported = await importStream(gzipSync(buildBackup('hookscript: local:snippets/hook.sh\ncpu: kvm64')));
-    expect(imported).toMatchObject({ status: 0, out: expect.stringMatching(/Boot test passed.*confirm-import shop/s) });
+    expect(imported).toMatchObject({
+      status: 0,
+      out: expect.stringMatching(/Boot test passed.*import --confirm shop/s),
+    });
     expect(imported.err).toMatch(/Not carried over.*hookscript.*gets the CPU model \w/s);
     await expectDisk('shop', 0, 'boot.raw');
     await expectDisk('shop', 1, 'random.raw');
@@ -232,7 +235,7 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
       expect(out + err).toContain('until you confirm that its source is off');
       expect(status).not.toBe(0);
     }
-    expect((await quorate(['vm', 'show', 'shop'])).out).toMatch(/Import .*Boot test passed.*confirm-import shop/);
+    expect((await quorate(['vm', 'show', 'shop'])).out).toMatch(/Import .*Boot test passed.*import --confirm shop/);
     expect(await quorate(['vm', 'import', '--confirm', 'shop'])).toMatchObject({ status: 0 });
     expect(await quorate(['vm', 'start', 'shop'])).toMatchObject({ status: 0 });
   });

@@ -23,6 +23,16 @@ const findDialogChunk = (): string => {
 const hang = (): void => undefined;
 const refuseConnection = (route: Route): Promise<void> => route.abort('connectionrefused');
 
+test('the first page loads all style sheets, because only scripts fail over', () => {
+  const out = path.join(repoRoot(), 'apps/web/out');
+  const html = readFileSync(path.join(out, 'index.html'), 'utf8');
+  const sheets = readdirSync(path.join(out, '_next/static/chunks')).filter((name) => name.endsWith('.css'));
+  const read = (name: string) => readFileSync(path.join(out, '_next/static/chunks', name), 'utf8');
+  const loaded = sheets.filter((name) => html.includes(name)).map(read);
+  // The error page has its own copy of a sheet.
+  expect(sheets.filter((name) => !loaded.some((text) => text.includes(read(name).trim())))).toEqual([]);
+});
+
 test.describe('loading a chunk when the origin replica does not respond', { tag: '@extended' }, () => {
   test.use({ replicaOptions: { replicas: 3 } });
 

@@ -3,6 +3,9 @@
 import type { Metadata, Viewport } from 'next';
 import type { ReactNode } from 'react';
 import { AppRoot } from './app-root';
+// Only scripts can be loaded from another replica, so the style sheets of lazy components are loaded here.
+import '@xterm/xterm/css/xterm.css';
+import 'uplot/dist/uPlot.min.css';
 import './globals.css';
 
 export const metadata: Metadata = {

@@ -2,7 +2,6 @@
 
 import { useEffect, useRef } from 'react';
 import uPlot from 'uplot';
-import 'uplot/dist/uPlot.min.css';
 import { formatClock, formatDate } from '../../lib/format';
 import { useTheme } from '../../lib/theme';
 import type { TimeZone } from '../../lib/time-zone';

@@ -3,7 +3,6 @@
 import { REPLAY_MS, splitIntoMessages, stripTerminalResponses } from '@quorate/client/console-socket';
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
-import '@xterm/xterm/css/xterm.css';
 import { useEffect, useRef } from 'react';
 import { type ConsoleProps, useConsole } from './use-console';
 
