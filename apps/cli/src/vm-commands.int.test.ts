@@ -312,7 +312,7 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     await expect.poll(async () => (await blockedPorts()).size).toBe(4);
     // A node receives only the networks of its VMs.
     await outputOf('vm create attached --image tiny --memory 16M --no-start');
-    expect(await errorOutput('network set default')).toContain('--clear');
+    expect(await errorOutput('network set default')).toContain('no changes were specified');
     expect(await outputOf('network set default --allow api --deny 192.0.2.0/24')).toContain(
       'allow: api\ndeny: 192.0.2.0/24',
     );

@@ -16,7 +16,7 @@ it('reports the load of its host while the history is off', async () => {
     offReason: expect.stringContaining('history is off'),
     series: {},
   });
-  await expect(replica.call('query', 'history.host', { name: 'other' })).rejects.toThrow('no node or replica');
+  await expect(replica.call('query', 'history.host', { name: 'other' })).rejects.toThrow('no host is named other');
 }, 120_000);
 
 it.runIf(hasSqlite())(
