@@ -24,7 +24,7 @@ it('changes nothing without a selection or a confirmation', async () => {
   expect((await quorate('vm protect web missing --yes')).err).toContain('NOT_FOUND');
   expect((await quorate('vm protect web --no-backup')).err).toMatch(/web +Enable HA.*CONFIRMATION_REQUIRED/s);
   expect((await quorate('vm protect db --no-backup --allow-downtime --dry-run')).out).toMatch(
-    /db +Move .* to shared with a restart, then enable HA/,
+    /db +Move .* to shared with a restart \(the host may change\), then enable HA/,
   );
   expect(await listProtected()).toEqual([]);
 });

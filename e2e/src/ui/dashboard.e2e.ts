@@ -98,7 +98,9 @@ test.describe('the dashboard', () => {
   }) => {
     const victim = cluster.replica(2);
     await victim.killAll();
-    await expect(dashboard.replicaRow(victim.name)).toContainText('Unreachable', { timeout: UPDATE_TIMEOUT_MS });
+    await expect(dashboard.replicaRow(victim.name)).toContainText(/Down|Control plane down/, {
+      timeout: UPDATE_TIMEOUT_MS,
+    });
     await expect(dashboard.tolerance).toContainText('Does not survive another failure', {
       timeout: UPDATE_TIMEOUT_MS,
     });

@@ -35,7 +35,7 @@ test.describe('the overview', () => {
     page,
   }) => {
     const host = createDashboardPage(page).replicaRow('host-2');
-    await expect(host).toContainText(/Ready.*Voter.*Quorum is kept · 1 VM stays down · 1 VM restarts/, WAIT);
+    await expect(host).toContainText(/Online.*Voter.*Quorum is kept · 1 VM stays down · 1 VM restarts/, WAIT);
     for (const name of ['Safety', 'Totals', 'Hosts', 'Recent activity'])
       await expect(page.getByRole('region', { name, exact: true })).toBeInViewport({ ratio: 1 });
     await expectAccessible(page);
@@ -47,7 +47,7 @@ test.describe('the overview', () => {
     const dashboard = createDashboardPage(page);
     const cards = page.getByRole('region', { name: 'Open incidents' }).getByRole('article');
     await expect(cards).toHaveText([/host-2 is down.*db.*web restarted.*Replace host/], WAIT);
-    await expect(dashboard.replicaRow('host-2')).toContainText('Unreachable');
+    await expect(dashboard.replicaRow('host-2')).toContainText('Down');
     await expect(dashboard.replicaRow('host-0')).toContainText('Quorum would be lost');
     await expectAccessible(page);
 

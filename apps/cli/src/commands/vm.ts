@@ -7,11 +7,11 @@ import {
   ListVmsOutputSchema,
   ResizeVmInputSchema,
   VmSortSchema,
+  VmStateFilterSchema,
   vmKind,
 } from '@quorate/core/api/vms';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
-import { VmStateSchema } from '@quorate/core/vms/vm';
 import { Option } from 'commander';
 import { z } from 'zod';
 import type { CommandFactory } from '../usage/command-factory';
@@ -64,7 +64,7 @@ const listCommand: CommandFactory = (run) =>
     ]),
   )
     .option('--node <node>', 'show only the VMs on this host')
-    .addOption(new Option('--state <state>', 'show only the VMs in this state').choices(VmStateSchema.options))
+    .addOption(new Option('--state <state>', 'show only the VMs in this state').choices(VmStateFilterSchema.options))
     .addOption(new Option('--sort <field>', 'sort by this field instead of the name').choices(VmSortSchema.options))
     .option('--descending', 'reverse the order')
     .option(...SELECTOR_OPTION)

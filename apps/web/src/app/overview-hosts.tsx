@@ -10,7 +10,7 @@ import { MemberPhaseLabel } from '../components/member-phase-label';
 import { usePageContext } from '../components/page-context';
 import { PageLink } from '../components/page-link';
 import { BrowseLatestLink } from '../features/backups/browse-latest-link';
-import { type Host, isHostDown } from '../features/hosts/join-hosts';
+import { describeState, type Host, isHostDown } from '../features/hosts/join-hosts';
 import { useHosts } from '../features/hosts/use-hosts';
 import { describePartitionedTolerance, evaluateTolerance } from '../features/overview/severity';
 import { useSafety } from '../lib/compute-queries';
@@ -132,11 +132,11 @@ const describeRole = (member: Member | null): string => {
 };
 
 const HostStatus = ({ host }: { readonly host: Host }) => {
-  if (host.member !== null && host.member.phase !== 'ready') return <MemberPhaseLabel member={host.member} />;
-  if (isHostDown(host)) return <MemberPhaseLabel member={{ phase: 'unreachable' }} />;
-  const state = host.node?.status.state ?? 'ready';
-  if (state === 'ready') return <MemberPhaseLabel member={{ phase: 'ready' }} />;
-  return <StatusLabel tone="neutral">{state === 'not-ready' ? 'Not ready' : 'Takes no new VMs'}</StatusLabel>;
+  const { member } = host;
+  const { label, tone } = describeState(host);
+  // A host that is online can still have a replica that lags behind.
+  if (tone === 'ok' && member !== null && member.phase !== 'ready') return <MemberPhaseLabel member={member} />;
+  return <StatusLabel tone={tone}>{label}</StatusLabel>;
 };
 
 /** The effects in one line. The host's page names the VMs and links to the fixes. */

@@ -154,9 +154,14 @@ export const VmSortSchema = z.enum([
 ]);
 export type VmSort = z.infer<typeof VmSortSchema>;
 
+/** A VM is `unreachable` while its node is not responding, whatever state the node last reported. */
+export const VmStateFilterSchema = z.enum([...VmStateSchema.options, 'unreachable']);
+
 export const ListVmsInputSchema = ListResourcesInputSchema.extend({
   node: MemberNameSchema.optional(),
-  state: VmStateSchema.optional().describe('Return only VMs whose last reported state is this state.'),
+  state: VmStateFilterSchema.optional().describe(
+    'Return only VMs whose last reported state is this state. `unreachable` returns the VMs whose host is not responding.',
+  ),
   sort: VmSortSchema.optional().describe(
     'The value to sort by. A VM whose value changes between requests can be skipped or repeated. Default: the name, with `web-2` before `web-10`.',
   ),

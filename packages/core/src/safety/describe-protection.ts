@@ -3,10 +3,11 @@ import type { PlannedProtection } from '../api/vm-protection';
 import { capitalize, formatBytes } from '../text/format';
 import { type DowntimeConsent, listDowntime } from '../vms/downtime';
 
+/** A live migration is not possible within one host, and any other running VM also prefers another host. */
 const MOVE_EFFECTS: Readonly<Record<string, string>> = {
-  live: ' while it runs',
-  pause: ' with a pause',
-  restart: ' with a restart',
+  live: ' and the running VM to another host',
+  pause: ' with a pause (the host may change)',
+  restart: ' with a restart (the host may change)',
 };
 const STATE_TEXTS = { done: 'Already on', skipped: 'Skipped', blocked: 'Not possible', planned: '' } as const;
 

@@ -4,7 +4,7 @@ import type { Tone } from '../../ui/tone';
 
 const RESULT_STYLES = {
   done: { tone: 'ok', label: 'Succeeded' },
-  refused: { tone: 'warning', label: 'Denied' },
+  refused: { tone: 'warning', label: 'Rejected' },
   failed: { tone: 'critical', label: 'Failed' },
   unknown: { tone: 'neutral', label: 'Unknown' },
 } as const satisfies Record<AuditEntry['result'], { tone: Tone; label: string }>;

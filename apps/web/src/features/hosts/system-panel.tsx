@@ -12,7 +12,6 @@ import { LIVE_SLOW } from '../../lib/query-options';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
-import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
 import { ManagedHost } from './managed-host';
 
@@ -71,7 +70,11 @@ const PendingUpdates = ({ name }: { readonly name: string }) => {
   return (
     <>
       <ReadFailure error={error} subject="The updates" hasStaleData={data !== undefined} />
-      {!data && !error && <Skeleton className="h-24" />}
+      {!data && !error && (
+        <p role="status" className="text-soft">
+          Reading the pending updates from the host…
+        </p>
+      )}
       {data && (
         <Panel title="Pending updates" flush>
           {data.packages.length === 0 ? (

@@ -42,6 +42,8 @@ export const CreateVmSummary = ({ draft, image, project, haProblem }: SummaryPro
       securityGroups,
     })),
   };
+  const cpus = Number(draft.cpus);
+  const memoryBytes = Number(draft.memoryMib) * MIB;
   const disks = [draft.diskGib, ...draft.disks.map(({ sizeGib }) => sizeGib)];
   return (
     <>
@@ -54,7 +56,7 @@ export const CreateVmSummary = ({ draft, image, project, haProblem }: SummaryPro
       </div>
       <dl className="grid grid-cols-[auto_minmax(0,1fr)] gap-x-4 gap-y-1.5 wrap-anywhere">
         <Row name="Size">
-          {formatPlural(Number(draft.cpus), 'vCPU')}, {formatBytes(Number(draft.memoryMib) * MIB)}
+          {cpus > 0 && memoryBytes > 0 ? `${formatPlural(cpus, 'vCPU')}, ${formatBytes(memoryBytes)}` : 'Not valid'}
         </Row>
         <Row name="Disks">{disks.map((size) => (size === '' ? 'Image size' : `${size} GiB`)).join(', ')}</Row>
         <Row name="Networks">{draft.nics.map(({ network }) => network).join(', ') || 'None'}</Row>

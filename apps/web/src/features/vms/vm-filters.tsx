@@ -2,7 +2,7 @@
 
 // The filters and the order of the VM list. They are stored in the URL, so that a filtered list can be shared.
 
-import { type VmSort, VmSortSchema } from '@quorate/core/api/vms';
+import { type VmSort, VmSortSchema, VmStateFilterSchema } from '@quorate/core/api/vms';
 import { LabelSelectorSchema } from '@quorate/core/resources/label-selector';
 import { compareNames } from '@quorate/core/resources/names';
 import { type VmState, VmStateSchema } from '@quorate/core/vms/vm';
@@ -21,20 +21,21 @@ import { VM_STATE_DISPLAY } from './describe-vm';
 export type VmFilter = {
   readonly search?: string;
   readonly node?: string;
-  readonly state?: VmState;
+  readonly state?: VmState | 'unreachable';
   readonly selector?: string;
 };
 
 const STATE_OPTIONS = [
   { value: '', label: 'All states' },
   ...VmStateSchema.options.map((state) => ({ value: state, label: VM_STATE_DISPLAY[state].label })),
+  { value: 'unreachable', label: 'unreachable' },
 ];
 
 /** Reads the filter from the URL. An unknown state is ignored. The selector can be invalid, and replaces the search. */
 export const useVmFilter = (): VmFilter => {
   const [query] = useQueryParams();
   const node = query.get('node');
-  const state = VmStateSchema.safeParse(query.get('state')).data;
+  const state = VmStateFilterSchema.safeParse(query.get('state')).data;
   const selector = query.get('selector')?.trim();
   const search = useSearch();
   return {

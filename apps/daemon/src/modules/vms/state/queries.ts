@@ -272,7 +272,8 @@ const findMatching = (deps: VmsDeps, all: readonly VmResource[], input: ListVmsI
     const matches = compileSelector(selector);
     vms = vms.filter(({ metadata }) => matches(metadata.labels));
   }
-  if (state !== undefined) vms = vms.filter((vm) => getVmState(deps, vm) === state);
+  if (state === 'unreachable') vms = vms.filter(({ value }) => getSilence(deps, value.node) !== null);
+  else if (state !== undefined) vms = vms.filter((vm) => getVmState(deps, vm) === state);
   return filterBySearch(vms, search, (vm) => getSearchTerms(deps, vm));
 };
 

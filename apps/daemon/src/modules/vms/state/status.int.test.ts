@@ -149,7 +149,9 @@ describe('the status of a VM', { timeout: 60_000 }, () => {
 
   it('is kept and marked as stale while its node is silent', async () => {
     const { replica } = await setUp();
+    expect((await list(replica, { state: 'unreachable' })).total).toBe(0);
     await storeNode('n1', false);
+    expect((await list(replica, { state: 'unreachable' })).total).toBe(1);
     expect((await replica.vms.get('web', signal)).status).toMatchObject({
       state: 'running',
       isStale: true,
