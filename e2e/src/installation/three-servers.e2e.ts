@@ -4,7 +4,7 @@ import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { expect, it } from 'vitest';
 import { repoRoot } from '../harness/paths';
 import { toDiskOptions } from '../harness/replicated-storage';
-import { INSTALL } from '../harness/systemd-hosts';
+import { INSTALL, type SystemdHost } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';
 import { ADMINISTRATOR } from './dashboard';
 import type { Hosts } from './install-steps';
@@ -24,6 +24,7 @@ it('needs eight commands for a VM that survives the loss of its host', INSTALLAT
   })) as Hosts;
   const [first, ...others] = hosts;
   const { quorate, readVm } = createApi(first);
+  const getName = (host: SystemdHost): string => (host === first ? 'quorate-0' : host.name);
   // The test hosts are containers, on which a new host would not enable VMs.
   for (const host of hosts)
     await host.runOrThrow(`${SKIP_LVM_SCAN} && ln -s /bin/false /usr/local/bin/systemd-detect-virt`);
@@ -39,7 +40,7 @@ it('needs eight commands for a VM that survives the loss of its host', INSTALLAT
     );
   await step('6. enable replicated storage', async () => {
     // A user chooses the disks from a list and confirms, which a script does with options.
-    const disks = hosts.map(({ name, disks: [disk] }) => `${name}:${disk?.id}`);
+    const disks = hosts.map((host) => `${getName(host)}:${host.disks[0]?.id}`);
     const options = await waitFor(async () => toDiskOptions(await quorate('storage enable --dry-run --json'), disks), {
       ...WAIT,
       description: 'the empty disks to be listed',
@@ -55,13 +56,13 @@ it('needs eight commands for a VM that survives the loss of its host', INSTALLAT
   expect(await quorate('backup list')).toContain('verified');
 
   await step('the VM returns after a power cut', async () => {
-    await hosts.find(({ name }) => name === status.node)?.powerCut();
-    const survivor = createApi(hosts.find(({ name }) => name !== status.node) ?? first);
+    await hosts.find((host) => getName(host) === status.node)?.powerCut();
+    const survivor = createApi(hosts.find((host) => getName(host) !== status.node) ?? first);
     const runsElsewhere = async () => {
       const { state, node } = (await survivor.readVm('web')).status;
       return state === 'running' && node !== status.node;
     };
     await expect.poll(runsElsewhere, POLL).toBe(true);
-    return (await hosts.find(({ name }) => name !== status.node)?.run('quorate status'))?.stdout ?? '';
+    return survivor.quorate('status || true');
   });
 });
