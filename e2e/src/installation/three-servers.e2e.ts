@@ -12,6 +12,7 @@ import { createApi, POLL, SKIP_LVM_SCAN, WAIT } from './storage-cluster';
 import { INSTALLATION, startHosts, step, usePackages } from './test-hosts';
 
 const getPackages = usePackages();
+const lastLine = (text: string): string => text.trim().split('\n').at(-1) ?? '';
 
 it('needs eight commands for a VM that survives the loss of its host', INSTALLATION, async () => {
   const hosts = (await startHosts(3, {
@@ -29,14 +30,14 @@ it('needs eight commands for a VM that survives the loss of its host', INSTALLAT
   for (const host of hosts)
     await host.runOrThrow(`${SKIP_LVM_SCAN} && ln -s /bin/false /usr/local/bin/systemd-detect-virt`);
 
-  await step('1. install the packages', async () => (await first.runOrThrow(INSTALL, WAIT)).slice(-200));
+  await step('1. install the packages', async () => lastLine(await first.runOrThrow(INSTALL, WAIT)));
   await step('2. create the cluster', () =>
     first.runOrThrow(`echo '${ADMINISTRATOR.password}' | quorated init --user ada --password-stdin`, WAIT),
   );
   const { installCommand } = CreateJoinTokenOutputSchema.parse(JSON.parse(await quorate('host add --count 2 --json')));
   for (const host of others)
     await step(`4, 5. join ${host.name}`, () =>
-      host.runOrThrow(installCommand?.replace(/^sudo /, '') ?? 'false', WAIT),
+      host.runOrThrow(installCommand?.replace(/^sudo /, '') ?? 'false', WAIT).then(lastLine),
     );
   await step('6. enable replicated storage', async () => {
     // A user chooses the disks from a list and confirms, which a script does with options.

@@ -16,7 +16,7 @@ test('is green once a VM needs no HA and no backup, except during an incident', 
   await post('/v1/vms', { metadata: { name: 'scratch' }, spec: { memory: '64MiB', pool: 'shared', nics: [] } });
   await expect(verdict).toHaveText('1 VM is not protected', WAIT);
   await goTo(page, '/vms?name=scratch');
-  for (const name of [/needing no HA/, /needing no backup/]) {
+  for (const name of [/^Mark as not needed: (HA|high)/i, /^Mark as not needed: .*backup/i]) {
     const button = page.getByRole('button', { name });
     await button.click();
     await expect(button).toBeHidden();
