@@ -83,7 +83,9 @@ test.describe('the overview', () => {
   test('lists the past incident, and shows its timeline', async ({ page, replica }) => {
     await replica.hosts.skip(120);
     await resetAndGoTo(page, '/incidents');
-    const past = page.getByRole('table', { name: 'Past incidents' }).getByRole('link', { name: /Quorum is lost|has no quorum/ });
+    const past = page
+      .getByRole('table', { name: 'Past incidents' })
+      .getByRole('link', { name: /Quorum is lost|has no quorum/ });
     await past.first().click(WAIT);
     await expect(page.getByRole('list', { name: 'Timeline' })).toContainText('The incident ended');
     await expect(page.getByRole('button', { name: 'Replace host' })).toBeHidden();

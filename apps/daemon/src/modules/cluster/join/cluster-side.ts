@@ -94,7 +94,7 @@ export const createClusterSide = (deps: ClusterSideDeps & { readonly runChecks: 
     await requireFreeUse(deps, { token: token.value, joiner: request.joiner }, signal);
     if (!stored?.value.admittedAtMs) {
       requireStandbySupport(deps, token.value, request.joiner);
-      if (token.value.witness) await requireRoomForWitness(deps, request.joiner, signal);
+      if (token.value.witness) await checkWitnessCount(deps, request.joiner, signal);
     }
     const members = await deps.etcd.memberList({ signal });
     const queuePosition = await positionInQueue(deps, request.joiner, signal);
@@ -241,7 +241,7 @@ const consumeToken = async (
   const members = await deps.etcd.memberList({ signal });
   requireUnique(members, joiner);
   const admissionAt = await requireFrontOfQueue(deps, { stored, joiner, members }, signal);
-  if (token.value.witness) await requireRoomForWitness(deps, joiner, signal);
+  if (token.value.witness) await checkWitnessCount(deps, joiner, signal);
   const record: JoinRecord = {
     ...stored.value,
     joiner,
@@ -291,7 +291,7 @@ const requireStandbySupport = (
 };
 
 /** Throws `CONFLICT` if the witnesses, including those that are still joining, would be a majority of the voters. */
-const requireRoomForWitness = async (deps: ClusterSideDeps, { name }: Joiner, signal: AbortSignal): Promise<void> => {
+const checkWitnessCount = async (deps: ClusterSideDeps, { name }: Joiner, signal: AbortSignal): Promise<void> => {
   const { records } = await deps.joins.list({ signal });
   const joining = records.flatMap(({ value }) => (value.witness && isJoinLive(value.phase) ? [value.joiner.name] : []));
   const witnesses = [...new Set([...joining, name])];
