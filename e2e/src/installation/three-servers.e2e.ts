@@ -54,7 +54,7 @@ it('needs eight commands for a VM that survives the loss of its host', INSTALLAT
   await step('8. protect it', () => quorate('vm protect web --yes'));
   const { spec, status } = await readVm('web');
   expect(spec.ha).toBeTruthy();
-  expect(await quorate('backup list')).toContain('verified');
+  expect(await quorate('backup list')).toMatch(/web .* passed/);
 
   await step('the VM returns after a power cut', async () => {
     await hosts.find((host) => getName(host) === status.node)?.powerCut();
