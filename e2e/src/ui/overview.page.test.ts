@@ -1,5 +1,6 @@
 /** Tests the Overview page, and how it and the status line of the other pages show a fault. */
 import { expect } from '@playwright/test';
+import { AppError } from '@quorate/core/errors/app-error';
 import { resetAndGoTo } from '../pages/all-pages';
 import { createDashboardPage } from '../pages/dashboard-page';
 import { expectAccessible } from '../pages/expect-accessible';
@@ -105,7 +106,12 @@ test.describe('the overview of an empty lab', () => {
       spec: { url: 'https://example.net/tiny-linux.qcow2', sha256: 'ab'.repeat(32) },
     });
     await replica.patchEach('images', (item) => ({ ...item, status: { ...item.status, phase: 'ready' } }));
-    const plans = await replica.spy('manifests.plan');
+    const plans: unknown[] = [];
+    // The simulator has no model of the process that parses manifests.
+    await replica.patch('manifests.plan', (_real, input) => {
+      plans.push(input);
+      throw new AppError('INVALID_INPUT', { message: 'the test ends here' });
+    });
     await page.reload();
     await start.click();
     await expect
