@@ -14,6 +14,9 @@ const POLL = { timeout: 20_000, interval: 100 };
 let replica: LocalReplica;
 let token: string;
 let otherToken: string;
+let run: Awaited<ReturnType<typeof serve>>;
+
+const serve = () => replica.serve({ etcd: { quota_backend_bytes: QUOTA_BYTES } });
 
 const createToken = async (name: string): Promise<string> =>
   CreateApiTokenOutputSchema.parse(await replica.call('mutation', 'access.tokens.create', { name, role: 'admin' }))
@@ -21,7 +24,7 @@ const createToken = async (name: string): Promise<string> =>
 
 beforeAll(async () => {
   replica = await createLocalReplica(ADDRESS, 'n0');
-  await replica.serve({ etcd: { quota_backend_bytes: QUOTA_BYTES } });
+  run = await serve();
   await replica.call('mutation', 'access.init', { userName: 'ada', password: 'a password that is long enough' });
   token = await createToken('first');
   otherToken = await createToken('second');
@@ -86,6 +89,9 @@ describe('a full budget for chosen keys', () => {
     const accepted = await put('accepted', 'accepted-put');
     for (let index = 0; index < 14; index += 1)
       await runEtcdctl(replica, 'put', keys.storedResponse(`0${index}`), 'x'.repeat(120_000));
+    // A new process measures at once. A running one waits the longer, the slower its last measurement was.
+    await run.stop();
+    await serve();
 
     const full = { status: 429, body: { code: 'IDEMPOTENCY_BUDGET_FULL' } };
     await expect.poll(() => enqueue(randomUUID()), POLL).toMatchObject(full);
