@@ -230,17 +230,19 @@ const describeCause = ({ kind, name }: Cause): string => {
   return kind === 'pool' ? `Storage (${name})` : `The ${name}`;
 };
 
-const OUTAGE_TEXTS = {
-  down: ['is down', 'are down'],
-  stalled: ['is stalled', 'are stalled'],
-  unknown: ['cannot be reached, and may be down', 'cannot be reached, and may be down'],
-} as const;
+/** The kinds of outages, with those that need an operator first. A kind without `ha` covers all VMs. */
+const OUTAGE_KINDS: readonly (Pick<VmOutage, 'state'> & { ha?: boolean; one: string; many: string })[] = [
+  { state: 'down', ha: false, one: 'VM without HA is down', many: 'VMs without HA are down' },
+  { state: 'down', ha: true, one: 'VM is down until HA restarts it', many: 'VMs are down until HA restarts them' },
+  { state: 'stalled', one: 'VM is stalled', many: 'VMs are stalled' },
+  { state: 'unknown', one: 'VM cannot be reached, and may be down', many: 'VMs cannot be reached, and may be down' },
+];
 
 /** Returns sentences such as "2 VMs without HA are down: db, mail." */
 const describeOutages = (outages: readonly VmOutage[]): string[] =>
-  Object.entries(OUTAGE_TEXTS).flatMap(([state, [singular, plural]]) => {
-    const vms = outages.filter((outage) => outage.state === state).sort((a, b) => Number(a.ha) - Number(b.ha));
-    const kind = state === 'down' && vms.every(({ ha }) => !ha) ? ' without HA' : '';
-    const count = pluralize(vms.length, `VM${kind} ${singular}`, `VMs${kind} ${plural}`);
-    return vms.length === 0 ? [] : `${count}: ${formatList(vms.map(({ vm }) => vm))}.`;
+  OUTAGE_KINDS.flatMap(({ state, ha, one, many }) => {
+    const vms = outages
+      .filter((outage) => outage.state === state && outage.ha === (ha ?? outage.ha))
+      .sort((a, b) => Number(a.ha) - Number(b.ha));
+    return vms.length === 0 ? [] : `${pluralize(vms.length, one, many)}: ${formatList(vms.map(({ vm }) => vm))}.`;
   });
