@@ -43,7 +43,7 @@ export const formatLabSummary = (
     ),
     ...killReplicaHint(cluster.replicas, victim, row),
     row(
-      'Add replicas',
+      'Add hosts',
       `Ctrl-C, then npm start -- --replicas ${cluster.replicas.length < 6 ? cluster.replicas.length + (cluster.replicas.length % 2 === 1 ? 2 : 1) : 7}`,
     ),
     row('Stop the lab', 'Ctrl-C (the data is kept for the next npm start)'),
@@ -60,7 +60,7 @@ const killReplicaHint = (
     ? []
     : [
         row(
-          'Kill a replica',
+          'Kill a host',
           `kill -9 ${victim.pid()}   (${victim.name}; to restart it, type ${replicas.indexOf(victim)} here and press Enter)`,
         ),
       ];

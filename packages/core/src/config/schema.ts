@@ -55,7 +55,7 @@ export const ConfigSchema = z.strictObject({
     .string()
     .min(1)
     .default('/var/lib/quorate')
-    .describe("Directory for this replica's identity, certificates and etcd data."),
+    .describe("Directory for this host's identity, certificates and etcd data."),
   etcd: EtcdConfigSchema.prefault({}),
   cluster_join: ClusterJoinConfigSchema.optional().describe('These settings are required when `etcd.mode` is `join`.'),
   cluster_ca: z
@@ -76,7 +76,7 @@ export const ConfigSchema = z.strictObject({
           'must be between 10s and 30d, because an issuing CA is valid for only three months',
         )
         .describe(
-          'How often this replica rotates its issuing CA and the certificates signed by it. The rotation requires no restart and does not change the cluster CA fingerprint.',
+          'How often this host rotates its issuing CA and the certificates signed by it. The rotation requires no restart and does not change the cluster CA fingerprint.',
         ),
     })
     .prefault({}),
@@ -131,7 +131,7 @@ export const ConfigSchema = z.strictObject({
           .string()
           .default('[::]:8443')
           .describe(
-            'Listen address (host:port) for other replicas, nodes and joining hosts. The listener uses TLS 1.3 with the cluster CA.',
+            'Listen address (host:port) for the other hosts and for joining hosts. The listener uses TLS 1.3 with the cluster CA.',
           ),
       }).prefault({}),
       admin_socket: z
@@ -149,7 +149,7 @@ export const ConfigSchema = z.strictObject({
     })
     .prefault({}),
   virtual_ip: VirtualIpConfigSchema.optional().describe(
-    'A virtual IP for the cluster. The address is assigned to the active replica and fails over automatically.',
+    'A virtual IP for the cluster. The address is assigned to the active host and fails over automatically.',
   ),
   membership: z
     .strictObject({
@@ -173,13 +173,13 @@ export const ConfigSchema = z.strictObject({
         .enum(['admin', 'operator'])
         .default('admin')
         .describe(
-          'Minimum role required to create join tokens, add replicas and approve rejoin requests. Anyone who controls a replica effectively has administrator access, so "operator" grants that access to all operators.',
+          'Minimum role required to create join tokens, add control plane hosts and approve rejoin requests. Anyone who controls such a host effectively has administrator access, so "operator" grants that access to all operators.',
         ),
       rejoin: z
         .enum(REJOIN_POLICIES)
         .default('approval')
         .describe(
-          'Whether a replica can rejoin after it was removed, missed a recovery or restore, or found its data corrupt. "automatic" allows it within one day, "approval" requires manual approval, and "never" denies it. A replica whose own setting is "never" does not request to rejoin.',
+          'Whether a control plane host can rejoin after it was removed, missed a recovery or restore, or found its data corrupt. "automatic" allows it within one day, "approval" requires manual approval, and "never" denies it. A replica whose own setting is "never" does not request to rejoin.',
         ),
       rebuild_corrupt: z
         .enum(['never', 'automatic'])
@@ -214,7 +214,7 @@ export const ConfigSchema = z.strictObject({
         .regex(/^(?:[a-z0-9-]+\.)+[a-z][a-z0-9-]*$/, 'must be a lowercase domain name, for example quorate.example.net')
         .optional()
         .describe(
-          'Parent domain of all replica hostnames, so that a passkey works on every replica. If not set, a passkey works only on the hostname where it was created.',
+          'Parent domain of all hostnames, so that a passkey works on every host. If not set, a passkey works only on the hostname where it was created.',
         ),
     })
     .prefault({}),
@@ -233,10 +233,7 @@ export const ConfigSchema = z.strictObject({
   host: HostConfigSchema,
   node: z
     .strictObject({
-      enabled: z
-        .boolean()
-        .default(false)
-        .describe('Run VMs on this replica. The replica then also acts as a node with the same name.'),
+      enabled: z.boolean().default(false).describe('Run VMs on this host.'),
       accel: z
         .enum(['auto', 'kvm', 'tcg'])
         .default('auto')
@@ -342,9 +339,7 @@ export const ConfigSchema = z.strictObject({
       enabled: z
         .boolean()
         .default(true)
-        .describe(
-          'Run jobs on this replica. If false, the replica still accepts new jobs, which then run on other workers.',
-        ),
+        .describe('Run jobs on this host. If false, the host still accepts new jobs, which then run on other workers.'),
       concurrency: z
         .number()
         .int()
@@ -352,22 +347,22 @@ export const ConfigSchema = z.strictObject({
         .max(10_000)
         .default(100)
         .describe(
-          'Maximum number of jobs that this replica runs concurrently. Long jobs, failovers, cluster backups and maintenance jobs each have this many additional slots.',
+          'Maximum number of jobs that this host runs concurrently. Long jobs, failovers, cluster backups and maintenance jobs each have this many additional slots.',
         ),
       lease: duration('5s').describe(
-        'How long a replica can miss heartbeats before its jobs are reassigned. Long jobs, such as VM backups, get six times as long. Must be a whole number of seconds, at least 2s. A change applies when a replica restarts.',
+        'How long a host can miss heartbeats before its jobs are reassigned. Long jobs, such as VM backups, get six times as long. Must be a whole number of seconds, at least 2s. A change applies when a replica restarts.',
       ),
       commands: z
         .string()
         .default('')
         .describe(
-          'Comma-separated absolute paths of the commands that command.run jobs are allowed to run on this replica.',
+          'Comma-separated absolute paths of the commands that command.run jobs are allowed to run on this host.',
         ),
       http_allow_local: z
         .boolean()
         .default(false)
         .describe(
-          "Allow http.request jobs to connect to the replica's own addresses, link-local addresses and cloud metadata services.",
+          "Allow http.request jobs to connect to the host's own addresses, link-local addresses and cloud metadata services.",
         ),
       http_secret: z
         .string()
@@ -385,7 +380,7 @@ export const ConfigSchema = z.strictObject({
         .max(100_000)
         .default(4_000)
         .describe(
-          'Upper bound for pending write requests on this replica. The actual limit adapts to the load. Requests over the limit fail with TOO_MANY_UPDATES.',
+          'Upper bound for pending write requests on this host. The actual limit adapts to the load. Requests over the limit fail with TOO_MANY_UPDATES.',
         ),
       backup: BackupConfigSchema.prefault({}),
     })
