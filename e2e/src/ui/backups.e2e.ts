@@ -276,6 +276,11 @@ test.describe('the Cluster backups page', () => {
     writeFileSync(BACKUP_DIR, '');
     await page.getByRole('button', { name: 'Create backup', exact: true }).click();
     await expect(page.getByText('Cluster backups are failing on quorate-0')).toBeVisible(uiWait);
+    // The page's own message names the cause, and the incident does not hide it.
+    await expect(page.getByRole('region', { name: 'Status messages' })).toContainText(
+      'After you fix the cause',
+      uiWait,
+    );
     await checkBothThemes(page, 'failing');
     rmSync(BACKUP_DIR);
     renameSync(`${BACKUP_DIR}.away`, BACKUP_DIR);

@@ -36,6 +36,8 @@ type AppFrameProps = {
   readonly isDetail?: boolean;
   /** Set this if the page shows incidents itself, so that the status line omits them. */
   readonly showsIncidents?: boolean;
+  /** The health checks for which the page has its own status messages. The status line omits their incidents. */
+  readonly ownCodes?: readonly string[];
   readonly children: (page: PageContext) => ReactNode;
 };
 
@@ -44,7 +46,7 @@ type AppFrameProps = {
  * arrives. It passes the live status and the user's permissions to its children. See apps/web/README.md.
  */
 export const AppFrame = (props: AppFrameProps) => {
-  const { title, help, actions, ownHeading, isDetail = false, showsIncidents, children } = props;
+  const { title, help, actions, ownHeading, isDetail = false, showsIncidents, ownCodes = [], children } = props;
   const view = useCurrentView()?.view;
   const { status, failure, connection, retry } = useLive();
   const currentUser = useCurrentUser();
@@ -76,7 +78,7 @@ export const AppFrame = (props: AppFrameProps) => {
       {fault === null &&
         !showsIncidents &&
         status.incidents
-          .filter(({ code }) => !SUSPENSION_CODES.includes(code))
+          .filter(({ code }) => !SUSPENSION_CODES.includes(code) && !ownCodes.includes(code))
           .map((incident) => <IncidentMessage key={incident.id} incident={incident} />)}
       {fault === null && <SuspendedBanner healthChecks={status.healthChecks} />}
       <UnconfirmedChangesBanner />

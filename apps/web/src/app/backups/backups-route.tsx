@@ -1,6 +1,7 @@
 'use client';
 
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
+import { REPORTED_BACKUP_CODES } from '../../features/backups/backup-banner';
 import { ClusterBackupDestinations } from '../../features/backups/backup-destinations-panel';
 import { BackupsPanel, PolicyDialogs } from '../../features/backups/backups-panel';
 import { PolicyPanel } from '../../features/backups/policy-panel';
@@ -29,12 +30,13 @@ export const BackupsRoute = () => {
       </AppFrame>
     );
   if (hasCluster && query.has('browse')) return <browse.Component />;
+  const tab = query.get('tab');
   return (
-    <AppFrame title="Backups">
+    <AppFrame title="Backups" ownCodes={tab === null ? REPORTED_BACKUP_CODES : []}>
       {() => (
         <>
           {hasCluster && <PolicyDialogs />}
-          <BackupsTab tab={query.get('tab')} hasCluster={hasCluster} />
+          <BackupsTab tab={tab} hasCluster={hasCluster} />
         </>
       )}
     </AppFrame>

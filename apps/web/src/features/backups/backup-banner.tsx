@@ -23,6 +23,7 @@ export const BackupBanner = ({ verdict }: { readonly verdict: BackupVerdict }) =
   if (verdict.kind === 'healthy') return null;
   return (
     <StatusMessage
+      topic={verdict.kind === 'failing' ? 'cluster' : 'page'}
       tone={verdict.tone}
       title={verdict.title}
       actions={verdict.kind === 'off' && <EnableBackupsButton />}
@@ -102,6 +103,8 @@ const HEALTH_CHECK_CODES = [
   'BACKUP_STALE',
   'RECOVERY_KIT_MISSING',
 ] as const;
+/** The health checks that `BackupBanner` and `BackupHealthNotices` report. */
+export const REPORTED_BACKUP_CODES = ['BACKUP_FAILING', ...HEALTH_CHECK_CODES];
 type BackupCheckCode = (typeof HEALTH_CHECK_CODES)[number];
 const isBackupCheckCode = (code: string): code is BackupCheckCode =>
   HEALTH_CHECK_CODES.some((candidate) => candidate === code);
