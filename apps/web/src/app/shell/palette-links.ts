@@ -52,7 +52,7 @@ export const TABS: readonly PaletteLink[] = [
   ['Downloads', '/settings?tab=downloads', 'cli client library'],
   ['API tokens', '/access?tab=tokens', 'revoke'],
   ['Sessions', '/access?tab=sessions', 'sign out logout'],
-  ['Join tokens', '/?show=tokens', 'revoke invitations'],
+  ['Join tokens', '/control-plane', 'revoke invitations'],
   ['Metrics history of the control plane', '/control-plane?show=history', 'charts graphs hosts'],
   ['Devices', '/hosts?tab=devices', 'pci usb gpu passthrough vfio iommu'],
   ['Database usage', '/control-plane?show=database', 'budgets retention'],

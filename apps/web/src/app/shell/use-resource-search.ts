@@ -164,12 +164,12 @@ const RESOURCE_TYPES: readonly ResourceType[] = [
   {
     group: 'Join tokens',
     icon: PlugZap,
-    list: '/?show=tokens&',
+    list: '/control-plane?',
     procedure: (trpc) => trpc.joinTokens.list,
     find: (api, ...args) =>
       api.joinTokens.list.query(...args).then((page) => ({
         ...page,
-        resources: page.tokens.map(({ name, id }) => [name ?? id, `/?show=tokens&search=${id}`]),
+        resources: page.tokens.map(({ name, id }) => [name ?? id, `/control-plane?search=${id}`]),
       })),
   },
   searchKind('pools', { icon: HardDrive, list: '/storage?', toPath: (name) => `/storage?name=${encode(name)}` }),
