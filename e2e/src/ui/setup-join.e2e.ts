@@ -9,6 +9,7 @@ import { connect } from 'node:tls';
 import { expect } from '@playwright/test';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { dieAt } from '../drills/failpoints';
+import { ADMINISTRATOR, readPassword } from '../harness/administrator';
 import type { Cluster } from '../harness/cluster';
 import { parseJsonBody } from '../harness/http';
 import { createVmHelpers } from '../harness/node-host';
@@ -16,7 +17,9 @@ import { testDir } from '../harness/paths';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { hasQemu } from '../harness/vm-processes';
+import { clickThrough } from '../pages/all-pages';
 import { createSetupPage } from '../pages/setup-page';
+import { createSignInPage } from '../pages/sign-in-page';
 import { test } from './testing/drill-fixtures';
 
 const WAIT = { timeout: 90_000 };
@@ -24,7 +27,7 @@ const WAIT = { timeout: 90_000 };
 test.use({
   clusterOptions: {
     name: 'setup-join',
-    count: 4,
+    count: 6,
     block: 236,
     config: { hasTls: true, node: { enabled: true, accel: 'tcg' } },
     getDaemonEnv: (index) => ({ RUNTIME_DIRECTORY: testDir('setup-join', `quorate-${index}`) }),
@@ -41,8 +44,8 @@ const readSecret = async (host: Replica): Promise<string> => {
   await expectConsole(host, /^Setup secret:\n {2}qrt_setup_/m);
   return /qrt_setup_\w+/.exec(readConsole(host))?.[0] ?? '';
 };
-const invite = async (cluster: Cluster, kind: 'cluster' | 'node') =>
-  CreateJoinTokenOutputSchema.parse(await cluster.replica(0).mutate('joinTokens.create', { kind }));
+const invite = async (cluster: Cluster, kind: 'cluster' | 'node', role: { witness?: true; vms?: false } = {}) =>
+  CreateJoinTokenOutputSchema.parse(await cluster.replica(0).mutate('joinTokens.create', { kind, ...role }));
 
 const expectServedFingerprint = async (host: Replica): Promise<void> => {
   const socket = connect({ host: host.address.host, port: host.address.publicPort, rejectUnauthorized: false });
@@ -138,5 +141,28 @@ test.describe('joining a new host', () => {
     await expectConsole(host, /^This host: worker \(node\)$/m);
     await expectWorkingNode(cluster, 'worker');
     expect([host.etcdPid(), existsSync(path.join(host.dataDir, 'identity.json'))]).toEqual([null, false]);
+  });
+
+  test('joins hosts without VMs and as a witness on the setup page', async ({ cluster, openPage }) => {
+    const first = cluster.replica(0);
+    const { page } = await openPage({ ignoreHTTPSErrors: true });
+    const joinOnSetupPage = async (host: Replica, role: Parameters<typeof invite>[2]): Promise<void> => {
+      host.ensureConfig();
+      host.start();
+      await createSetupPage(page).open(host.publicUrl, await readSecret(host), 'Join a cluster');
+      await page.getByLabel('Invitation').fill((await invite(cluster, 'cluster', role)).invitation);
+      await page.getByRole('button', { name: 'Join cluster' }).click();
+      await expect(page.getByText('This host has joined the cluster')).toBeVisible(WAIT);
+      await expectConsole(host, new RegExp(`^This host: ${host.name} \\(voter\\)$`, 'm'));
+    };
+    await joinOnSetupPage(cluster.replica(4), { vms: false });
+    await joinOnSetupPage(cluster.replica(5), { witness: true });
+
+    await createSignInPage(page).signIn(first.publicUrl, { name: ADMINISTRATOR, password: readPassword(first) });
+    await clickThrough(page, 'Hosts');
+    const expectRole = (name: string, role: string) =>
+      expect(page.getByRole('row', { name }).getByText(role, { exact: true })).toBeVisible(WAIT);
+    await expectRole('quorate-5', 'Witness');
+    await expectRole('quorate-4', 'Control plane');
   });
 });
