@@ -105,7 +105,7 @@ test.describe('the Add host page', () => {
   test('shows why a host cannot be adopted, and keeps the form values', async ({ page, cluster }) => {
     const host = cluster.replica(2);
     await startStandalone(host);
-    await page.getByRole('radio', { name: /Adopt a running host/ }).check({ force: true });
+    await page.getByRole('radio', { name: /Adopt a running host/ }).click();
     await expect(page.getByRole('radio', { name: /Adopt a running host/ })).toBeChecked();
     await page.getByRole('button', { name: 'Run checks' }).click();
     await expect(page.getByLabel('Host URL')).toHaveAccessibleDescription(/Enter a URL without a path/);

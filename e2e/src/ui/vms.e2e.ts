@@ -140,8 +140,8 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await page.getByRole('dialog').getByLabel('Host', { exact: true }).selectOption('quorate-2');
     await page.getByLabel('Bandwidth limit (MiB/s)').fill('15');
     await vmsPage.press('Migrate');
-    await expect(page.getByText(/Copying memory: about .* left at/).first()).toBeVisible(guestWait);
     await expect(page.getByRole('progressbar', { name: 'Migrating' })).toBeVisible(guestWait);
+    await expect(page.getByText(/Copying memory: about .* left at/).first()).toBeVisible(guestWait);
     await saveScreenshot(page, 'first-machine-moving');
     await expect(page.getByText('on quorate-2', { exact: true })).toBeVisible(guestWait);
     await expect(page.getByRole('progressbar')).toHaveCount(0, guestWait);
