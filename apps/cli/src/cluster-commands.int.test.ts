@@ -67,6 +67,19 @@ describe('quorate cluster member', () => {
     expect((await quorate(`cluster member remove ${args}`, terminal)).err).toContain(message);
     expect(requests).toEqual([]);
   });
+
+  it('demotes a voter, and promotes it again only after its name is typed', async () => {
+    const { successor } = await jsonOf('cluster leader');
+    const countVoters = async () => (await jsonOf('cluster status')).quorum.voters;
+    await outputOf(`cluster member set --standby ${successor.name} --force --yes`);
+    const promote = `cluster member set --voter ${successor.name}`;
+    expect((await quorate(promote, { answer: 'y' })).err).toContain('CONFIRMATION_REQUIRED');
+    expect(await countVoters()).toBe(2);
+    expect(await outputOf(promote, { answer: successor.name })).toContain('is now a voter');
+    expect(await outputOf(`${promote} --yes`)).toContain('is already a voter');
+    await getCluster().hosts.repair();
+    expect(await countVoters()).toBe(3);
+  });
 });
 
 describe('quorate cluster leader', () => {

@@ -21,7 +21,7 @@ import { useSimulatedReplica } from './testing/simulated-replica';
 import type { ActionWrapper } from './usage/command-factory';
 import { findSubcommand } from './usage/tree';
 
-const { run: runOnReplica, getCluster } = useSimulatedReplica({ runsVms: true });
+const { run: runOnReplica, outputOf: outputOnReplica, getCluster } = useSimulatedReplica({ runsVms: true });
 
 /** Runs a command line in a program whose two nouns have only the derived commands. */
 const executeDerived: typeof runQuorate = async (args, deps) => {
@@ -167,5 +167,26 @@ describe('JSON and YAML output', () => {
     expect(await outputOf('storage show local')).toContain(`\n\n${await outputOf('storage show --volumes local')}`);
     expect(await jsonOf('network show --topology default')).toMatchObject({ nodes: expect.any(Array) });
     expect(await outputOf('network show default')).toBe(await outputOf('network show --topology default'));
+  });
+});
+
+describe('quorate network explain', () => {
+  it('follows each change of a security group', async () => {
+    const explain = (connection: string) => outputOnReplica(`network explain ${connection}`);
+    const change = (line: string, rule: string) =>
+      outputOnReplica([...`network security-group ${line} --inbound`.split(' '), rule]);
+    await getCluster().createVm('logs', {}, { labels: { app: 'logs' } });
+    await change('create logs -l app=logs', 'tcp:80,514-515 from any');
+    expect(await explain('web1 logs:515')).toMatch(/is allowed.*"tcp:80,514-515 from any"/s);
+    expect(await explain('@proxy logs:22')).toMatch(/is denied.*require "tcp:22 from proxy"/s);
+    await change('set --add logs', 'tcp:22 from proxy');
+    expect(await explain('@proxy logs:22')).toContain('is allowed');
+    await change('set --remove logs', 'tcp:22 from proxy');
+    expect(await explain('@proxy logs:22')).toContain('is denied');
+    await outputOnReplica('network security-group set logs --outbound none');
+    expect(await explain('logs web1 --protocol icmp')).toContain('is denied');
+    await outputOnReplica('network security-group delete logs --yes');
+    expect(await explain('logs web1 --protocol icmp')).toContain('is allowed');
+    expect(await explain('logs [2001:db8::1]:80')).toContain('IPv6 traffic cannot leave');
   });
 });

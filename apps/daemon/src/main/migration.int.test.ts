@@ -306,6 +306,23 @@ describe.skipIf(installedQemu === null)('VM migration', { timeout: 90_000 }, () 
   });
 });
 
+describe.skipIf(installedQemu === null)('the action Protect', { timeout: 90_000 }, () => {
+  it('moves the local disk of a running VM without a restart, and then enables HA', async () => {
+    for (const name of ['r0', 'h1']) await replica.call('mutation', 'nodes.uncordon', { name });
+    await recreate({ node: 'r0', pool: 'local' });
+    await waitForBoot(1);
+    await typeAndExpect('CWC', 'count 2');
+    const { id } = TaskSchema.parse(await replica.call('mutation', 'vms.protect', { names: ['web'], backup: false }));
+    await expect
+      .poll(() => replica.call('query', 'tasks.get', { id }), POLL_OPTIONS)
+      .toMatchObject({ state: 'succeeded' });
+    const { spec, status } = await getVm('web');
+    expect([spec.ha, listVmFiles()]).toEqual([true, [`kept by ${status.node}`, 'shared volume']]);
+    await typeAndExpect('DC', 'disk 1\r\ncount 3');
+    await expectChangeApplied('vms.update', { name: 'web', spec: { ha: false } });
+  });
+});
+
 describe.skipIf(installedQemu === null)('the data of a live migration', { tags: ['extended'], timeout: 90_000 }, () => {
   const DATA_BYTES = 40 * MIB;
   beforeAll(async () => {
