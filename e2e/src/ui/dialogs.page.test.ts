@@ -4,6 +4,7 @@
  */
 
 import { expect, type Locator, type Page } from '@playwright/test';
+import type { Job } from '@quorate/core/api/jobs';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessible } from '../pages/expect-accessible';
 import {
@@ -148,6 +149,28 @@ test.describe('dialogs and drawers', () => {
     await attempt.getByText('Stack trace').press('Enter');
     await expect(attempt.getByText('at notifyBuild')).toBeVisible();
     await expectAccessibleAndResponsive(page, 'job-failed');
+    replica.clearPatches();
+  });
+
+  test('shows the progress of a job, the fix for its error, and a deleted job', { tag: '@extended' }, async ({
+    page,
+    replica,
+  }) => {
+    const { id } = (await replica.api.jobs.enqueue.mutate({ kind: 'mail.send', queue: 'mail' })).job;
+    const expectDrawer = async (changes: Partial<Job>, text: string | RegExp) => {
+      await replica.patch('jobs.show', async (real) => ({ ...(await real()), ...changes }));
+      await page.goto(`${replica.url}/jobs?id=${id}`);
+      await expect(getDialog(page)).toContainText(text);
+    };
+    await expectDrawer({ phase: 'running', progress: { percent: 62, message: 'sent 31 of 50' } }, '62% sent 31 of 50');
+    const error = { code: 'MAIL_REFUSED', message: 'no such mailbox', hint: 'Check the address.' };
+    await expectDrawer(
+      { phase: 'quarantined', error },
+      /Quarantined.*no such mailbox.*Suggested fixCheck the address/i,
+    );
+    await replica.api.jobs.cancel.mutate({ id });
+    await replica.api.jobs.delete.mutate({ id });
+    await expectDrawer({}, 'Job not found');
     replica.clearPatches();
   });
 

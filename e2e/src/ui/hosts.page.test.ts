@@ -158,6 +158,43 @@ test.describe('operations on hosts', () => {
     await expect(page.getByRole('region', { name: 'Update of 3 hosts' })).toContainText('Canceled', SLOWLY);
   });
 
+  test('show the log of a failed update, and resume it', async ({ page, replica }) => {
+    const update = await replica.api.tasks.get.query({ id: 'host.update' });
+    const failure = { code: 'HOST_COMMAND_FAILED', message: 'apt failed', hint: null, log: 'No space left' } as const;
+    const stopped = { ...update, state: 'stopped', failure, canResume: true, endedAt: null } as const;
+    await replica.patch('tasks.list', async (real) => ({ ...(await real()), items: [stopped] }));
+    const inputs = await replica.spy('tasks.resume', update);
+    await page.goto(`${replica.url}/hosts`);
+    const task = page.getByRole('region', { name: 'Update of 3 hosts' });
+    await expect(task.getByRole('group', { name: 'End of the log' })).toContainText('No space left');
+    await button(page, 'Resume').click();
+    await expect.poll(() => inputs).toMatchObject([{ id: update.id, allowDowntime: false }]);
+    await task.getByLabel('Also accept the downtime').check();
+    await button(page, 'Resume').click();
+    await expect.poll(() => inputs[1]).toMatchObject({ allowDowntime: true });
+    replica.clearPatches();
+  });
+
+  test('upgrade Quorate only after every host has passed the check', { tag: '@extended' }, async ({
+    page,
+    replica,
+  }) => {
+    const host = { name: 'host-0', skipReason: null, warnings: [], losesQuorum: false, vms: [], updates: null };
+    const inputs = await replica.spy('hostOperations.start', await replica.api.tasks.get.query({ id: 'host.update' }));
+    const openWith = async (blockers: string[]) => {
+      await replica.spy('hostOperations.plan', { kind: 'upgrade', version: '9.9.9', hosts: [{ ...host, blockers }] });
+      await page.goto(`${replica.url}/hosts`);
+      await button(page, 'Upgrade Quorate…').click();
+    };
+    await openWith(['host-1 is down.']);
+    await expect(dialogOf(page)).toContainText(/Upgrade all hosts to Quorate 9\.9\.9.*Not safe.*host-1 is down/);
+    await expect(button(page, 'Upgrade')).toBeDisabled();
+    await openWith([]);
+    await button(page, 'Upgrade').click();
+    await expect.poll(() => inputs).toMatchObject([{ kind: 'upgrade', version: '9.9.9', allowQuorumLoss: false }]);
+    replica.clearPatches();
+  });
+
   test('finish a replacement only when every old NIC has a new one', async ({ page, replica }) => {
     const bridge = { type: 'bridge', name: 'br0', ports: ['eno1'], addresses: ['10.0.0.12/24'] };
     const config = HostNetworkConfigSchema.parse({ interfaces: [{ type: 'ethernet', name: 'eno1' }, bridge] });

@@ -89,6 +89,53 @@ test.describe('replicated storage', () => {
     expect(inputs).toMatchObject([{ disks: [] }]);
   });
 
+  test('cancels a change after a second click', { tag: '@extended' }, async ({ page, replica }) => {
+    const task = await replica.api.tasks.get.query({ id: (await replica.api.storage.status.query()).taskId ?? '' });
+    const running = { ...task, state: 'running', canCancel: true, endedAt: null } as const;
+    await replica.patch('tasks.list', async (real) => ({ ...(await real()), items: [running] }));
+    const inputs = await replica.spy('tasks.cancel', task);
+    await page.goto(`${replica.url}/storage`);
+    await getSection(page).getByRole('button', { name: 'Cancel operation' }).click();
+    await expect(page.getByRole('button', { name: 'Add disks…' })).toBeDisabled();
+    expect(inputs).toEqual([]);
+    await getSection(page).getByRole('button', { name: 'Confirm cancellation' }).click();
+    await expect.poll(() => inputs).toMatchObject([{ id: task.id }]);
+  });
+
+  test('removes a host only by its name and if the data is safe, and keeps a disk', async ({ page, replica }) => {
+    await replica.patch('storage.status', async (real) => {
+      const status = await real();
+      const hosts = status.hosts.map((host) => ({
+        ...host,
+        disks: host.disks.map((disk) => (disk.osd === 1 ? { ...disk, state: 'removing' as const } : disk)),
+      }));
+      return { ...status, hosts };
+    });
+    await page.goto(`${replica.url}/storage`);
+    await selectAction(page, 'host host-2', 'Remove…');
+    await typeConfirmation(page, 'host-1');
+    await expect(getButton(page, 'Remove host')).toBeDisabled();
+    await typeConfirmation(page, 'host-2');
+    await getButton(page, 'Remove host').click();
+    await expect(getDialog(page)).toContainText(/host-2 cannot be removed, .*three copies require three hosts/);
+    await getButton(page, 'Cancel').click();
+
+    await expect(getDiskRow(page, 1)).toContainText('Being removed');
+    await selectAction(page, 'OSD 1', 'Keep…');
+    expect(await submit(page, 'Keep disk')).toContain('"osd":1');
+  });
+
+  test('acknowledges the notice about a release of Ceph', { tag: '@extended' }, async ({ page, replica }) => {
+    await replica.patch('storage.status', async (real) => {
+      const status = await real();
+      return { ...status, release: status.release && { ...status.release, notice: 'The support has ended.' } };
+    });
+    await page.goto(`${replica.url}/storage`);
+    await page.getByRole('button', { name: 'Acknowledge the release notice…' }).click();
+    await submit(page, 'Acknowledge');
+    await expect(getSection(page)).toContainText('Acknowledged: The support has ended.');
+  });
+
   test('shows what is at risk, and never an outdated health', async ({ page, replica }) => {
     await replica.patch(
       'storage.status',
@@ -140,6 +187,16 @@ test.describe('replicated storage', () => {
     await replica.patch('storage.status', withStatus({ state: 'lost', taskId: null, health: null, hosts: [] }));
     await resetAndGoTo(page, '/storage');
     await expect(getSection(page).getByRole('button', { name: 'Set up again…' })).toBeEnabled();
+  });
+
+  test('attaches the storage after its pool was deleted', { tag: '@extended' }, async ({ page, replica }) => {
+    await replica.api.pools.delete.mutate({ name: 'replicated', confirm: 'replicated' });
+    await replica.hosts.skip(30);
+    await page.goto(`${replica.url}/storage`);
+    await page.getByRole('button', { name: 'Attach…' }).click();
+    await submit(page, 'Attach');
+    await expect(page.getByRole('table', { name: 'Storage pools' })).toContainText('replicated');
+    await expect(getDiskRow(page, 0)).toContainText('Up');
   });
 
   test('is hidden from a viewer', { tag: '@extended' }, async ({ openPage, replica }) => {

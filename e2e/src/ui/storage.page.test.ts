@@ -2,6 +2,7 @@
 
 import { expect } from '@playwright/test';
 import { AppError } from '@quorate/core/errors/app-error';
+import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
 import { test } from './testing/simulated-fixtures';
@@ -63,6 +64,23 @@ test.describe('pools and images', () => {
     await dialog.getByLabel('Key').fill(ceph.secret);
     await vmsPage.press('Check and create');
     await expect.poll(() => inputs).toMatchObject([{ spec: { type: 'rbd', path: 'vms', ceph } }]);
+  });
+
+  test('keeps the key of a Ceph pool in an edit', { tag: '@extended' }, async ({ page, replica, vmsPage }) => {
+    const { inputs, record } = createRecorder();
+    const ceph = { monitors: ['10.0.0.5'], user: 'quorate' };
+    await replica.patchEach('pools', (pool) => ({ ...pool, spec: { ...pool.spec, type: 'rbd', ceph } }));
+    await replica.patch('pools.update', record);
+    await page.goto(`${replica.url}/storage`);
+    await selectAction(page, 'shared', 'Edit…');
+    await page.getByLabel('Monitors').fill('10.0.0.5, 10.0.0.6');
+    await vmsPage.press('Check and save');
+    await expect
+      .poll(() => inputs)
+      .toMatchObject([{ name: 'shared', spec: { ceph: { ...ceph, monitors: ['10.0.0.5', '10.0.0.6'] } } }]);
+    expect(JSON.stringify(inputs)).not.toContain('secret');
+    replica.clearPatches();
+    await page.reload();
   });
 
   test('imports an image from a URL with a SHA-512 checksum', async ({ page, replica, vmsPage }) => {

@@ -229,6 +229,23 @@ test.describe('the page of a VM', () => {
     await expectText(page, 'Waiting for host-0.');
   });
 
+  test('pauses and resumes a VM, and explains a pause that a full pool has caused', { tag: '@extended' }, async ({
+    page,
+    vmsPage,
+    replica,
+  }) => {
+    await resetAndGoTo(page, '/vms?name=db1');
+    await selectAction(page, 'db1', 'Pause');
+    await expect(vmsPage.state).toHaveText('paused');
+    await replica.patchEach('vms', (vm) =>
+      vm.status.state === 'paused' ? withStatus({ state: 'out-of-space' })(vm) : vm,
+    );
+    await page.reload();
+    await expectText(page, 'The VM is paused because its storage pool is full.');
+    await page.getByRole('button', { name: 'Resume', exact: true }).first().click();
+    await expect(vmsPage.state).toHaveText('running');
+  });
+
   test('creates a snapshot, shuts down the VM, and starts it', async ({ page, vmsPage }) => {
     await resetAndGoTo(page, '/vms?name=db1&tab=snapshots');
     await vmsPage.press('Create snapshot');
