@@ -4,7 +4,7 @@ import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { expect, it } from 'vitest';
 import { repoRoot } from '../harness/paths';
 import { toDiskOptions } from '../harness/replicated-storage';
-import { INSTALL, type SystemdHost } from '../harness/systemd-hosts';
+import { INSTALL } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';
 import { ADMINISTRATOR } from './dashboard';
 import type { Hosts } from './install-steps';
@@ -25,7 +25,6 @@ it('needs eight commands for a VM that survives the loss of its host', INSTALLAT
   })) as Hosts;
   const [first, ...others] = hosts;
   const { quorate, readVm } = createApi(first);
-  const getName = (host: SystemdHost): string => (host === first ? 'quorate-0' : host.name);
   // The test hosts are containers, on which a new host would not enable VMs.
   for (const host of hosts)
     await host.runOrThrow(`${SKIP_LVM_SCAN} && ln -s /bin/false /usr/local/bin/systemd-detect-virt`);
@@ -37,11 +36,11 @@ it('needs eight commands for a VM that survives the loss of its host', INSTALLAT
   const { installCommand } = CreateJoinTokenOutputSchema.parse(JSON.parse(await quorate('host add --count 2 --json')));
   for (const host of others)
     await step(`4, 5. join ${host.name}`, () =>
-      host.runOrThrow(installCommand?.replace(/^sudo /, '') ?? 'false', WAIT).then(lastLine),
+      host.runOrThrow(installCommand?.replace(/^sudo /, '') ?? 'false', WAIT),
     );
   await step('6. enable replicated storage', async () => {
     // A user chooses the disks from a list and confirms, which a script does with options.
-    const disks = hosts.map((host) => `${getName(host)}:${host.disks[0]?.id}`);
+    const disks = hosts.map((host) => `${host.name}:${host.disks[0]?.id}`);
     const options = await waitFor(async () => toDiskOptions(await quorate('storage enable --dry-run --json'), disks), {
       ...WAIT,
       description: 'the empty disks to be listed',
@@ -57,8 +56,8 @@ it('needs eight commands for a VM that survives the loss of its host', INSTALLAT
   expect(await quorate('backup list')).toMatch(/web .* passed/);
 
   await step('the VM returns after a power cut', async () => {
-    await hosts.find((host) => getName(host) === status.node)?.powerCut();
-    const survivor = createApi(hosts.find((host) => getName(host) !== status.node) ?? first);
+    await hosts.find((host) => host.name === status.node)?.powerCut();
+    const survivor = createApi(hosts.find((host) => host.name !== status.node) ?? first);
     const runsElsewhere = async () => {
       const { state, node } = (await survivor.readVm('web')).status;
       return state === 'running' && node !== status.node;

@@ -37,7 +37,7 @@ import { readLog } from '../modules/cluster/diagnostics/read-log';
 import { guessDashboardUrl } from '../modules/cluster/supervisor/urls';
 import { enableNetworkService } from './install-network';
 import { withInterruptSignal } from './interrupt';
-import { prepareNewHost } from './node-enable';
+import { prepareNewHost, shouldRunVms } from './node-enable';
 import { type ConfigOptions, loadConfigForWriting, loadConfigFromOptions } from './options';
 
 export type AgentOptions = ConfigOptions & {
@@ -155,7 +155,7 @@ const startUnit = async (dir: string, name: string): Promise<void> => {
   await systemctl('disable', '--quiet', DAEMON_UNIT);
   // The host has already joined, so a missing package mirror must not fail the command.
   const write = (text: string): void => void process.stdout.write(text);
-  if (!(await prepareNewHost({}, write)))
+  if (!((await shouldRunVms({})) && (await prepareNewHost(write))))
     await enableNetworkService({ env: readEnvironment(), isRoot: true, write }).catch((error: unknown) =>
       write(`warning: ${toAppError(error).message}. To retry, run "sudo quorated node enable".\n`),
     );

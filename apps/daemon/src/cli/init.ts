@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { type Role, RoleSchema } from '@quorate/core/access/role';
 import { InitOutputSchema } from '@quorate/core/api/access';
@@ -7,11 +8,12 @@ import { restartUnit, unitState } from '@quorate/host/systemd';
 import { deliverSecret, SECRET_STDOUT, secretFile } from '@quorate/kit/terminal/secret-output';
 import { Command } from 'commander';
 import type { z } from 'zod';
+import { nameFirstHost } from '../config/edit-config-for-join';
 import { resolvePaths } from '../config/paths';
 import { guessDashboardUrl } from '../modules/cluster/supervisor/urls';
 import { openLocalApi } from './local-api';
-import { formatVmWarning, managesService, prepareNewHost, readStatus, retry, startNode } from './node-enable';
-import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
+import { editConfigFile, enableVmsOnNewReplica, managesService, readStatus, retry, shouldRunVms } from './node-enable';
+import { type ConfigOptions, getConfigPath, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
 import { promptNewPassword, readPasswordFromInput } from './read-password';
 
@@ -62,8 +64,7 @@ const init = async (options: InitOptions): Promise<void> => {
   const write = (text: string): void => void process.stderr.write(text);
   await createAdministrator(options);
   if (!(await managesService(options))) return;
-  if (await prepareNewHost(options, write))
-    await startNode(options, write).catch((error: unknown) => write(formatVmWarning(error)));
+  if (await shouldRunVms(options)) await enableVmsOnNewReplica(options, write);
   const { config } = await loadConfigFromOptions(options);
   const status = await readStatus(await openLocalApi(options)).catch(() => null);
   const replicaUrl = status?.members.find(({ isSelf }) => isSelf)?.replicaUrl;
@@ -72,9 +73,15 @@ const init = async (options: InitOptions): Promise<void> => {
 
 /** A replica with data is never started, because an administrator may have stopped it for a recovery. */
 const startNewReplica = async (options: InitOptions): Promise<void> => {
-  const { dataDir } = resolvePaths((await loadConfigFromOptions(options)).config);
+  const { config } = await loadConfigFromOptions(options);
+  const { dataDir } = resolvePaths(config);
   if (existsSync(join(dataDir, 'identity.json')) || !(await managesService(options))) return;
-  if ((await unitState()) === 'inactive') await restartUnit();
+  if ((await unitState()) === 'inactive') {
+    // In the other modes, the name may already be part of a member list or a join.
+    if (config.etcd.mode === 'single')
+      await editConfigFile(getConfigPath(options), (text) => nameFirstHost(text, hostname()));
+    await restartUnit();
+  }
   const callApi = await openLocalApi(options);
   await retry(() => readStatus(callApi), { timeoutMs: START_TIMEOUT_MS });
 };

@@ -72,6 +72,14 @@ describe('ensureQemu', () => {
     });
   });
 
+  it("prints apt's output only if apt fails", async () => {
+    const messages: string[] = [];
+    addApt('echo "output of $1"; [ "$1" = update ]');
+    const host = { env: { PATH: bin }, isRoot: true, write: (text: string) => void messages.push(text) };
+    await expect(ensureQemu(host)).rejects.toMatchObject({ code: 'QEMU_MISSING' });
+    expect(messages).toEqual([expect.stringContaining('installing QEMU'), 'output of install\n']);
+  });
+
   it('reports why apt failed', async () => {
     addApt('echo "E: Unable to locate package qemu-utils" >&2; exit 100');
     await expect(ensure()).rejects.toMatchObject({

@@ -54,7 +54,7 @@ export type QemuHost = {
   readonly isRoot: boolean;
   /** Additional arguments for every run of apt-get. */
   readonly aptArgs?: readonly string[];
-  /** Receives progress messages and the output of apt. */
+  /** Receives progress messages, and the output of apt if it fails. */
   readonly write: (text: string) => void;
 };
 
@@ -68,7 +68,7 @@ export const ensureQemu = async (host: QemuHost): Promise<string> => {
   const installed = await findQemuVersion(host);
   if (installed !== null) return installed;
   if (!host.isRoot) throw missing('installing it requires root', `Run "sudo ${INSTALL_COMMAND}", ${THEN_RETRY}`);
-  host.write(`installing QEMU: ${INSTALL_COMMAND}\n`);
+  host.write('installing QEMU with apt; this can take a few minutes\n');
   // One unreachable source makes the update fail although the others may have QEMU, so only the install decides.
   await runApt(host, ['update']);
   const { code, stderr } = await runApt(host, [...INSTALL, '--yes', '--no-remove']);
@@ -91,12 +91,11 @@ export const ensureQemu = async (host: QemuHost): Promise<string> => {
 export const ensureFeaturePackages = async (host: QemuHost, desired = NODE_PACKAGES): Promise<void> => {
   const packages = await listMissingPackages(host, desired);
   if (host.isRoot && packages.length > 0) {
+    host.write(`installing ${packages.map(({ name }) => name).join(', ')}\n`);
     await runApt(host, ['update']).catch(() => undefined);
     // apt installs nothing if one of several packages is unavailable.
-    for (const { name, feature } of packages) {
-      host.write(`installing ${name} for ${feature}\n`);
+    for (const { name } of packages)
       await runApt(host, ['install', '--no-install-recommends', name, '--yes', '--no-remove']).catch(() => undefined);
-    }
   }
   for (const { name, feature } of await listMissingPackages(host, desired))
     host.write(`warning: ${feature} require ${name}. Install it, for example with "sudo apt-get install ${name}".\n`);
@@ -119,21 +118,18 @@ const findQemuVersion = async ({ env }: QemuHost): Promise<string | null> => {
   return qemu?.version ?? null;
 };
 
-/** Runs apt-get without prompts, and passes its output to `host.write`. Throws if the host has no apt-get. */
+/** Runs apt-get without prompts, and passes its output to `host.write` if it fails. Throws if the host has no apt-get. */
 export const runApt = async (host: QemuHost, args: readonly string[]) => {
   const inherited = Object.fromEntries(
     Object.entries(host.env).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
   );
   // On Ubuntu, needrestart would restart quorated after a library update, without checking the quorum.
   const env = { ...inherited, DEBIAN_FRONTEND: 'noninteractive', NEEDRESTART_SUSPEND: '1' };
-  const options = {
-    env,
-    timeoutMs: APT_TIMEOUT_MS,
-    onOutput: (_stream: string, chunk: Buffer) => host.write(chunk.toString()),
-  };
   try {
     const common = ['--quiet', '-o', `DPkg::Lock::Timeout=${LOCK_WAIT_SECONDS}`, ...(host.aptArgs ?? [])];
-    return await exec('apt-get', [...args, ...common], options);
+    const result = await exec('apt-get', [...args, ...common], { env, timeoutMs: APT_TIMEOUT_MS });
+    if (result.code !== 0) host.write(result.stdout + result.stderr);
+    return result;
   } catch (error) {
     if (!isAppError(error, 'UNSUPPORTED')) throw error;
     throw missing(

@@ -16,7 +16,7 @@ import { applyJoin } from './join-apply';
 import type { JoinOptions, Ticket } from './join-options';
 import { type JoinPlan, prepareJoin } from './join-plan';
 import { openLocalApi } from './local-api';
-import { prepareNewHost, readStatus } from './node-enable';
+import { enableVmsOnNewReplica, prepareNewHost, readStatus, shouldRunVms } from './node-enable';
 import { withConfigOptions } from './options';
 import { runCommand } from './print-error';
 
@@ -91,11 +91,22 @@ const joinWithRole = async (options: JoinOptions): Promise<void> => {
   await (await import('./agent')).runAgent({ ...options, ...(name && { name }) });
 };
 
-/** The programs are installed before the join, so that the replica starts as a node and needs no second restart. */
+/**
+ * The programs for VMs are installed after the join, because a slow package mirror could outlast the invitation. The
+ * replica already starts as a node, so that only its agent needs a restart afterward.
+ */
 const completeJoin = async (options: JoinOptions & { waitMs: number }, plan: JoinPlan, print: Print): Promise<void> => {
-  const runsVms = await prepareNewHost(options, (text) => process[options.json ? 'stderr' : 'stdout'].write(text));
+  const write = (text: string): void => void process[options.json ? 'stderr' : 'stdout'].write(text);
+  const runsVms = await shouldRunVms(options);
   const configText = runsVms ? enableNodeInConfig(plan.configText, plan.configPath) : plan.configText;
-  await applyJoin(options, { ...plan, configText }, print);
+  try {
+    await applyJoin(options, { ...plan, configText }, print);
+  } catch (error) {
+    if (runsVms && isAppError(error, 'JOIN_TIMEOUT'))
+      write('When the join has finished, run "sudo quorated node enable" to install QEMU.\n');
+    throw error;
+  }
+  if (runsVms) await (options.restart ? enableVmsOnNewReplica(options, write) : prepareNewHost(write));
   if (!options.witness) return;
   try {
     // Without a restart, the daemon on this host still belongs to its old cluster.

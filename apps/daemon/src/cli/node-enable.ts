@@ -42,20 +42,23 @@ const toQemuHost = (write: Write): QemuHost => ({ env: readEnvironment(), isRoot
 export const managesService = async (options: ConfigOptions): Promise<boolean> =>
   process.getuid?.() === 0 && getConfigPath(options) === DEFAULT_CONFIG_PATH && (await unitState()) !== 'absent';
 
-/**
- * Installs the programs for VMs on a new host, unless the host is a container or was configured not to run VMs.
- *
- * @returns True if the host can run VMs now. A failure is only a warning, because the host is useful without VMs.
- */
-export const prepareNewHost = async (
-  options: ConfigOptions & { readonly vms?: boolean },
-  write: Write,
-): Promise<boolean> => {
+type NewHostOptions = ConfigOptions & { readonly vms?: boolean };
+
+/** Returns true if a new host should run VMs: it is not a container, and no option or setting disables VMs. */
+export const shouldRunVms = async (options: NewHostOptions): Promise<boolean> => {
   if (options.vms === false || !(await managesService(options))) return false;
   const { config, sources } = await loadConfigForWriting(options);
   if (!config.node.enabled && (sources['node.enabled']?.from ?? 'default') !== 'default') return false;
   const detection = await exec('systemd-detect-virt', ['--container', '--quiet']).catch(() => null);
-  if (detection?.code === 0) return false;
+  return detection?.code !== 0;
+};
+
+/**
+ * Installs the programs for VMs on a new host.
+ *
+ * @returns True if the host can run VMs now. A failure is only a warning, because the host is useful without VMs.
+ */
+export const prepareNewHost = async (write: Write): Promise<boolean> => {
   try {
     // Without a package mirror, apt's retries would delay the command by almost a minute.
     await installPrograms({ ...toQemuHost(write), aptArgs: ['-o', 'Acquire::Retries=0'] });
@@ -66,8 +69,14 @@ export const prepareNewHost = async (
   }
 };
 
-export const formatVmWarning = (error: unknown): string =>
-  `warning: this host cannot run VMs yet: ${toAppError(error).message}. To retry, run "sudo quorated node enable".\n`;
+/** Installs the programs for VMs on a new replica, and waits until it can run VMs. A failure is only a warning. */
+export const enableVmsOnNewReplica = async (options: ConfigOptions, write: Write): Promise<void> => {
+  if (await prepareNewHost(write))
+    await startNode(options, write).catch((error: unknown) => write(formatVmWarning(error)));
+};
+
+const formatVmWarning = (error: unknown): string =>
+  `warning: this host cannot run VMs yet: ${toAppError(error).message}. To finish, run "sudo quorated node enable".\n`;
 
 const installPrograms = async (host: QemuHost): Promise<void> => {
   host.write(`QEMU ${await ensureQemu(host)} is installed\n`);
@@ -98,7 +107,7 @@ export const enableNode = async (options: ConfigOptions & { readonly networkOnly
 };
 
 /** The steps of `enableNode` that follow the installation of the programs. */
-export const startNode = async (options: ConfigOptions, write: Write): Promise<void> => {
+const startNode = async (options: ConfigOptions, write: Write): Promise<void> => {
   const print = (line: string): void => write(`${line}\n`);
   const { config } = await loadConfigForWriting(options);
   const { dataDir, adminSocket } = resolvePaths(config);
@@ -137,11 +146,22 @@ const requireWritable = async (configPath: string): Promise<void> => {
   }
 };
 
-/** Keeps the file's mode and owner, and follows a symbolic link instead of replacing it. */
 const saveSetting = async (configPath: string, print: Print): Promise<void> => {
+  if (await editConfigFile(configPath, (text) => enableNodeInConfig(text, configPath)))
+    print(`set node.enabled: true in ${configPath}`);
+  else print(`node.enabled is already true in ${configPath}`);
+};
+
+/**
+ * Applies `edit` to the text of a configuration file, and creates the file if it is missing. Keeps the file's mode and
+ * owner, and follows a symbolic link instead of replacing it.
+ *
+ * @returns False if the edit changed nothing.
+ */
+export const editConfigFile = async (configPath: string, edit: (text: string) => string): Promise<boolean> => {
   const text = await readFileIfExists(configPath);
-  const edited = enableNodeInConfig(text ?? '', configPath);
-  if (edited === text) return print(`node.enabled is already true in ${configPath}`);
+  const edited = edit(text ?? '');
+  if (edited === text) return false;
   if (text === null) {
     await mkdir(dirname(configPath), { recursive: true });
     await writeFileAtomic(configPath, edited);
@@ -151,7 +171,7 @@ const saveSetting = async (configPath: string, print: Print): Promise<void> => {
     await writeFileAtomic(file, edited, { mode: mode & 0o777 });
     if (process.getuid?.() === 0) await chown(file, uid, gid);
   }
-  print(`set node.enabled: true in ${configPath}`);
+  return true;
 };
 
 /** A standalone agent is always a node. It only needs a restart to detect a newly installed QEMU. */

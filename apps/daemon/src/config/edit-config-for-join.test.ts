@@ -1,7 +1,7 @@
 import { isAppError } from '@quorate/core/errors/app-error';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { editConfigForJoin, type JoinEdit } from './edit-config-for-join';
+import { editConfigForJoin, type JoinEdit, nameFirstHost } from './edit-config-for-join';
 
 const edit: JoinEdit = {
   name: 'quorate-1',
@@ -108,5 +108,19 @@ cluster_join:
     } catch (error) {
       expect(isAppError(error, 'CONFIG_INVALID')).toBe(true);
     }
+  });
+});
+
+describe('nameFirstHost', () => {
+  it.each(['', '# A comment.\n', 'etcd:\n', 'etcd: { mode: single }\n'])('adds the host name to %j', (text) => {
+    expect(nameFirstHost(text, 'Rack1.example.org')).toMatch(/^etcd:\s.*name: rack1\b/ms);
+  });
+
+  it.each([
+    ['etcd: {name: chosen}', 'rack1'],
+    ['', 'localhost.localdomain'],
+    ['', '(none)'],
+  ])('does not change %j on the host %s', (text, hostName) => {
+    expect(nameFirstHost(text, hostName)).toBe(text);
   });
 });

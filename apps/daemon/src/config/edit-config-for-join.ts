@@ -1,5 +1,6 @@
-// Edits the text of a configuration file so that the host joins a cluster the next time it starts.
+// Edits the text of a configuration file so that the host joins or creates a cluster the next time it starts.
 
+import { MemberNameSchema } from '@quorate/core/cluster/member';
 import { type Document, isMap, LineCounter, parseDocument, YAMLMap } from 'yaml';
 import { configInvalidError } from './config-problem';
 import type { Override } from './overlay';
@@ -57,6 +58,19 @@ export const editConfigForJoin = (text: string, edit: JoinEdit, file: string): s
     timeout: edit.timeout,
   });
   join.delete('token');
+  return document.toString({ lineWidth: 0 });
+};
+
+/**
+ * Returns valid configuration text with `etcd.name` set to the first label of `hostName`, in lowercase. The text is not
+ * changed if it already sets a name, or if the label is "localhost" or not a valid name.
+ */
+export const nameFirstHost = (text: string, hostName: string): string => {
+  const name = hostName.split('.')[0]?.toLowerCase();
+  const document = parseDocument(text);
+  if (document.hasIn(['etcd', 'name']) || name === 'localhost' || !MemberNameSchema.safeParse(name).success)
+    return text;
+  setAt(document, 'etcd.name', name);
   return document.toString({ lineWidth: 0 });
 };
 
