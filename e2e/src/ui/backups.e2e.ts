@@ -45,7 +45,7 @@ test.describe('the Cluster backups page', () => {
   test.use({ timezoneId: TIME_ZONE });
 
   test.beforeAll(() => {
-    rmSync(BACKUP_DIR, { recursive: true, force: true });
+    for (const dir of [BACKUP_DIR, `${BACKUP_DIR}.away`]) rmSync(dir, { recursive: true, force: true });
     mkdirSync(BACKUP_DIR, { recursive: true });
   });
   test.afterAll(() => {
