@@ -271,6 +271,11 @@ test.describe('backups in unusual states', () => {
       inputs.push(input);
       return rejection();
     });
+    await replica.patch('backups.status', async (real) => {
+      const { status } = await real();
+      const offSite = { place: 's3:acme@s3.example.com', lastSuccessAtMs: null, lastFailure: null, failuresInRow: 0 };
+      return { status: { ...status, replicas: status.replicas.map((state) => ({ ...state, offSite })) } };
+    });
     await replica.patch('site.status', () => ({
       location: 's3:acme@s3.example.com',
       unreachableNodes: ['old-host'],

@@ -20,7 +20,6 @@ import { usePageContext } from '../../../components/page-context';
 import { PageLink } from '../../../components/page-link';
 import { RelativeTime } from '../../../components/time-text';
 import { useApi, useTRPC } from '../../../lib/api-context';
-import { toApiFailure } from '../../../lib/api-failure';
 import { useComputeMutation, usePools } from '../../../lib/compute-queries';
 import { capitalizeSentence } from '../../../lib/format';
 import { toNameOption } from '../../../lib/resources';
@@ -32,6 +31,7 @@ import { Notice } from '../../../ui/notice';
 import { Panel } from '../../../ui/panel';
 import { SelectField } from '../../../ui/select-field';
 import { StatusLabel } from '../../../ui/status-label';
+import { backupStatusQuery } from '../../backups/backup-queries';
 
 const KIND_LABELS = { file: 'File', image: 'Image', vm: 'VM' } as const;
 const STATE_TONES = { available: 'ok', missing: 'critical', deleted: 'neutral' } as const;
@@ -70,8 +70,12 @@ export const SiteRecoveryPanel = () => {
   const api = useApi();
   const { currentUser, disabledReasonFor } = usePageContext();
   const canRead = currentUser.role !== 'viewer';
+  const trpc = useTRPC();
+  const backups = useQuery(backupStatusQuery(trpc));
+  const lacksObjectStore = backups.data?.status.replicas.every(({ offSite }) => offSite === undefined) ?? false;
   // Each request lists the bucket, so the status is not live.
-  const query = useQuery(useTRPC().site.status.queryOptions(undefined, { enabled: canRead }));
+  const enabled = canRead && !backups.isPending && !lacksObjectStore;
+  const query = useQuery(trpc.site.status.queryOptions(undefined, { enabled }));
   const [rowCount, setRowCount] = useState(ROWS_PER_PAGE);
   // The dialog keeps the status that it was opened with, so that it never deletes a node that the user has not seen.
   const [dialogStatus, setDialogStatus] = useState<SiteStatus | undefined>();
@@ -79,11 +83,10 @@ export const SiteRecoveryPanel = () => {
   const upload = useComputeMutation({
     run: (_input: undefined, idempotency) => api.site.upload.mutate(undefined, idempotency),
   });
-  const failure = query.error && toApiFailure(query.error);
-  if (!canRead || failure?.code === 'CONFLICT')
+  if (!canRead || lacksObjectStore)
     return (
       <Panel title="Site recovery" note={HELP}>
-        <Empty icon={CloudUpload} title={failure ? capitalizeSentence(failure.message) : 'Requires the operator role'}>
+        <Empty icon={CloudUpload} title={canRead ? 'Site recovery requires an object store' : 'Requires the operator role'}>
           {canRead && (
             <PageLink href="/backups?tab=destinations&policy=edit" className={LINK_CLASSES}>
               Configure an object store
