@@ -169,7 +169,7 @@ test.describe('dialogs and drawers', () => {
       /Quarantined.*no such mailbox.*Suggested fixCheck the address/i,
     );
     await replica.api.jobs.cancel.mutate({ id });
-    await replica.api.jobs.delete.mutate({ id });
+    await replica.api.jobs.remove.mutate({ id });
     await expectDrawer({}, 'Job not found');
     replica.clearPatches();
   });

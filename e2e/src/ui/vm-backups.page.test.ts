@@ -273,7 +273,7 @@ test.describe('backups in unusual states', () => {
     });
     await replica.patch('backups.status', async (real) => {
       const { status } = await real();
-      const offSite = { place: 's3:acme@s3.example.com', lastSuccessAtMs: null, lastFailure: null, failuresInRow: 0 };
+      const offSite = { place: 's3:acme@s3.example.com', lastSuccessAt: null, lastFailure: null };
       return { status: { ...status, replicas: status.replicas.map((state) => ({ ...state, offSite })) } };
     });
     await replica.patch('site.status', () => ({

@@ -22,6 +22,7 @@ import { RelativeTime } from '../../../components/time-text';
 import { useApi, useTRPC } from '../../../lib/api-context';
 import { useComputeMutation, usePools } from '../../../lib/compute-queries';
 import { capitalizeSentence } from '../../../lib/format';
+import { LIVE } from '../../../lib/query-options';
 import { toNameOption } from '../../../lib/resources';
 import { Button } from '../../../ui/button';
 import { Checkbox } from '../../../ui/checkbox';
@@ -31,7 +32,6 @@ import { Notice } from '../../../ui/notice';
 import { Panel } from '../../../ui/panel';
 import { SelectField } from '../../../ui/select-field';
 import { StatusLabel } from '../../../ui/status-label';
-import { backupStatusQuery } from '../../backups/backup-queries';
 
 const KIND_LABELS = { file: 'File', image: 'Image', vm: 'VM' } as const;
 const STATE_TONES = { available: 'ok', missing: 'critical', deleted: 'neutral' } as const;
@@ -71,7 +71,7 @@ export const SiteRecoveryPanel = () => {
   const { currentUser, disabledReasonFor } = usePageContext();
   const canRead = currentUser.role !== 'viewer';
   const trpc = useTRPC();
-  const backups = useQuery(backupStatusQuery(trpc));
+  const backups = useQuery(trpc.backups.status.queryOptions(undefined, LIVE));
   const lacksObjectStore = backups.data?.status.replicas.every(({ offSite }) => offSite === undefined) ?? false;
   // Each request lists the bucket, so the status is not live.
   const enabled = canRead && !backups.isPending && !lacksObjectStore;
@@ -86,7 +86,10 @@ export const SiteRecoveryPanel = () => {
   if (!canRead || lacksObjectStore)
     return (
       <Panel title="Site recovery" note={HELP}>
-        <Empty icon={CloudUpload} title={canRead ? 'Site recovery requires an object store' : 'Requires the operator role'}>
+        <Empty
+          icon={CloudUpload}
+          title={canRead ? 'Site recovery requires an object store' : 'Requires the operator role'}
+        >
           {canRead && (
             <PageLink href="/backups?tab=destinations&policy=edit" className={LINK_CLASSES}>
               Configure an object store
