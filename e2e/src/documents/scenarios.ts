@@ -219,7 +219,9 @@ const backups: readonly Step[] = [
       after: HAS_NIGHTLY,
     },
   ),
-  run(0, 'quorate cluster restore undo', { after: `${HAS_NO_SCHEDULES}; voters 3` }),
+  run(0, 'quorate cluster restore undo', {
+    after: `${HAS_NIGHTLY}; quorate cluster restore accept --roll-back all --yes; ${HAS_NO_SCHEDULES}; voters 3`,
+  }),
   run(0, APPLY_RESTORE, { after: SAVE_RESTORE_ID }),
   ...checkRestoreAndStop,
   ...[0, 1, 2].map((host) => run(host, ['quorated restore undo', START])),
