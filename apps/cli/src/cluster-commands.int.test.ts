@@ -67,19 +67,6 @@ describe('quorate cluster member', () => {
     expect((await quorate(`cluster member remove ${args}`, terminal)).err).toContain(message);
     expect(requests).toEqual([]);
   });
-
-  it('demotes a voter, and promotes it again only after its name is typed', async () => {
-    const { successor } = await jsonOf('cluster leader');
-    const countVoters = async () => (await jsonOf('cluster status')).quorum.voters;
-    await outputOf(`cluster member set --standby ${successor.name} --force --yes`);
-    const promote = `cluster member set --voter ${successor.name}`;
-    expect((await quorate(promote, { answer: 'y' })).err).toContain('CONFIRMATION_REQUIRED');
-    expect(await countVoters()).toBe(2);
-    expect(await outputOf(promote, { answer: successor.name })).toContain('is now a voter');
-    expect(await outputOf(`${promote} --yes`)).toContain('is already a voter');
-    await getCluster().hosts.repair();
-    expect(await countVoters()).toBe(3);
-  });
 });
 
 describe('quorate cluster leader', () => {
@@ -243,5 +230,16 @@ describe('operations', () => {
     expect((await quorate('host remove host-1 --force --yes')).err).toContain('cannot be removed');
     expect(await outputOf('host remove host-2 --force', { answer: 'host-2' })).toContain('Removed host host-2.');
     await expect.poll(async () => (await jsonOf('cluster member list')).members.length, { timeout: 30_000 }).toBe(2);
+  });
+
+  it('promotes a standby only after its name is typed', async () => {
+    const name = await getCluster().hosts.addHost('standby');
+    const promote = `cluster member set --voter ${name}`;
+    const answerWrongly = async () => (await quorate(promote, { answer: 'y' })).err;
+    await expect.poll(answerWrongly, { timeout: 30_000, interval: 500 }).toContain('CONFIRMATION_REQUIRED');
+    expect((await jsonOf('cluster status')).quorum.voters).toBe(2);
+    const confirm = async () => (await quorate(promote, { answer: name })).out;
+    await expect.poll(confirm, { timeout: 30_000, interval: 500 }).toContain('is now a voter');
+    expect(await outputOf(`${promote} --yes`)).toContain('is already a voter');
   });
 });

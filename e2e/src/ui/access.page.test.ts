@@ -48,7 +48,7 @@ test.describe('the Access control page', { tag: '@extended' }, () => {
   });
 
   test('rejects creating a recovery kit with a wrong account password', async ({ page, replica }) => {
-    await page.goto(`${replica.url}/certificates`);
+    await page.goto(`${replica.url}/recovery`);
     await expect(page.getByRole('region', { name: 'Recovery kit' })).toContainText('Not created');
     await page.getByRole('button', { name: 'Create recovery kit' }).click();
     await dialog(page).getByLabel('Kit passphrase').fill('five grey herons and a cat');
