@@ -8,6 +8,22 @@ import { expectAccessible } from '../pages/expect-accessible';
 import { createVmsPage } from '../pages/vms-page';
 import { test } from './testing/simulated-fixtures';
 
+/** Returns a list that grows by each call that the page sends, over HTTP or on its WebSocket. */
+const recordCalls = async (page: Page) => {
+  const calls: { readonly path?: string; readonly project?: string | undefined; readonly input?: unknown }[] = [];
+  page.on('request', (request) => {
+    const { pathname, searchParams } = new URL(request.url());
+    const project = request.headers()['quorate-project'];
+    calls.push({ path: pathname.replace('/trpc/', ''), project, input: searchParams.get('input') });
+  });
+  const session = await page.context().newCDPSession(page);
+  session.on('Network.webSocketFrameSent', ({ response }) => {
+    if (response.opcode === 1) calls.push(JSON.parse(response.payloadData));
+  });
+  await session.send('Network.enable');
+  return calls;
+};
+
 test.describe('projects', { tag: '@extended' }, () => {
   test.describe.configure({ mode: 'serial' });
   test.use({ replicaOptions: { runsVms: true } });
@@ -52,11 +68,9 @@ test.describe('projects', { tag: '@extended' }, () => {
 
   test('switches with the keyboard, and follows a link to a VM in another project', async ({ page }) => {
     await resetAndGoTo(page, '/vms');
-    const listed = page.waitForRequest(
-      (request) => request.url().includes('vms.list') && request.headers()['quorate-project'] === 'shop',
-    );
+    await expect(page.getByRole('link', { name: 'web1' })).toBeVisible();
     await switcher(page).press('End');
-    await listed;
+    await expect(page.getByText('No VMs yet')).toBeVisible();
     await resetAndGoTo(page, '/vms?name=web1');
     await expect(switcher(page)).toHaveValue('default');
     const edited = page.waitForRequest(/vms\.update/);
@@ -71,21 +85,19 @@ test.describe('projects', { tag: '@extended' }, () => {
   test('limits events, jobs and the audit log to the project, and marks cluster-wide pages', async ({ page }) => {
     await switcher(page).selectOption('shop');
     const mark = page.getByText('Cluster-wide, not only shop');
+    const calls = await recordCalls(page);
+    const findCall = (path: string) => calls.findLast((call) => call.path === path);
     for (const [path, procedure] of [
       ['/events', 'events.list'],
       ['/jobs', 'jobs.list'],
       ['/hosts?name=host-0&tab=vms', 'vms.list'],
     ] as const) {
-      const listed = page.waitForRequest(
-        (request) => request.url().includes(procedure) && request.headers()['quorate-project'] === 'shop',
-      );
       await resetAndGoTo(page, path);
-      await listed;
+      await expect.poll(() => findCall(procedure)?.project).toBe('shop');
       await expect(mark).toHaveCount(0);
     }
-    const audited = page.waitForRequest(/audit\.list.*shop/);
     await resetAndGoTo(page, '/events?only=requests');
-    await audited;
+    await expect.poll(() => JSON.stringify(findCall('audit.list')?.input ?? null)).toContain('shop');
     await resetAndGoTo(page, '/hosts');
     await expect(mark).toBeVisible();
   });
@@ -136,8 +148,7 @@ test.describe('projects', { tag: '@extended' }, () => {
     await selectAction(page, 'shop', 'Delete…');
     await createVmsPage(page).confirm('shop', 'Delete project');
     await expect(switcher(page)).toHaveCount(0);
-    const listed = page.waitForRequest(/vms\.list/);
     await resetAndGoTo(page, '/vms');
-    expect((await listed).headers()).not.toHaveProperty('quorate-project');
+    await expect(page.getByRole('link', { name: 'web1' })).toBeVisible();
   });
 });
