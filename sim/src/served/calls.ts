@@ -1,5 +1,5 @@
 /** Lets the test's process and the simulator call each other's functions. Both sides run this file. */
-import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import type { Call, Reply } from './messages';
 
 /**
@@ -15,7 +15,7 @@ export const createCalls = (
     try {
       send({ kind: 'reply', id, value: await Reflect.get(functions, name)(...args) });
     } catch (error) {
-      const { code = 'INTERNAL', hint, data } = error instanceof AppError ? error : ({} as Partial<AppError>);
+      const { code, hint, data } = toAppError(error);
       const message = code === 'INTERNAL' ? errorChain(error).join(': ') : (error as Error).message;
       send({ kind: 'reply', id, error: { code, message, ...(hint && { hint }), ...(data && { data }) } });
     }
