@@ -11,7 +11,7 @@
  */
 import { hostname } from 'node:os';
 import { createQueue, createQuorateClient, createWorker, NonRetryableError } from 'quorate-client';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const { env } = process;
 const client = createQuorateClient({

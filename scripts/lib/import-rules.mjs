@@ -119,6 +119,9 @@ function checkLayers(from, to) {
 
 /** Returns the rule that an import of Node.js or of a third-party package breaks, if any. */
 function checkExternalImport({ path, location }, { target, names, typeOnly }) {
+  if (target === 'zod' && names.includes('z') && !typeOnly) {
+    return "write import * as z from 'zod', so that bundles omit the unused parts of zod";
+  }
   if (location.isTest || ['web', 'e2e'].includes(location.workspace)) return undefined;
   // These two packages also run in the browser.
   if (['core', 'client'].includes(location.workspace)) {

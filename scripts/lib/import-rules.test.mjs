@@ -47,6 +47,7 @@ describe('the import check', () => {
     ['must not import Node.js built-in modules', 'packages/core/src/x.ts', "import { readFileSync } from 'fs';"],
     ['a storage pool can hang', 'apps/agent/src/pools/x.ts', "import { stat } from 'node:fs/promises';"],
     ['a storage pool can hang', 'packages/qemu/src/disk-x.ts', "import fs from 'node:fs';"],
+    ['omit the unused parts of zod', 'packages/core/src/x.ts', "import { z } from 'zod';"],
     ['core must not import React', 'packages/core/src/x.ts', "import { jsx } from 'react/jsx-runtime';"],
     ['import core by its package name', 'packages/kit/src/x.ts', "import { version } from '../../core/src/version';"],
     ['web must not import daemon', 'apps/web/src/lib/x.ts', "import { AppRouter } from '@quorate/daemon/router';"],

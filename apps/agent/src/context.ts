@@ -10,7 +10,7 @@ import type { NodeFacts } from '@quorate/core/nodes/node';
 import type { Clock } from '@quorate/kit/clock';
 import type { Closer } from '@quorate/kit/closer';
 import type { Logger } from '@quorate/kit/logger';
-import type { z } from 'zod';
+import type * as z from 'zod';
 
 export type AgentContext = {
   /** The agent's directory, with mode 0700. Each service keeps a subdirectory in it. */

@@ -11,7 +11,7 @@ import { createLatch } from '@quorate/kit/abort';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { openWire } from '@quorate/kit/wire';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { CallContext } from './context';
 import { linkInMemory, socketPair } from './testing/link-in-memory';
 

@@ -21,7 +21,7 @@ import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { runLoop } from '@quorate/kit/loop';
 import { createMutex } from '@quorate/kit/mutex';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ClaimService } from './claims';
 import type { AgentContext } from './context';
 import type { Claims } from './vms/deps';

@@ -13,7 +13,7 @@ import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { readProcessStartTime } from '@quorate/kit/process-info';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { isAlive } from '@quorate/qemu/process';
-import { z } from 'zod';
+import * as z from 'zod';
 import { NO_DEADLINE_MS } from './claim-files';
 import type { AgentContext } from './context';
 import { formatDeadline } from './watchdog';

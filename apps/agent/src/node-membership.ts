@@ -27,7 +27,7 @@ import { identifyPeer, parseChain } from '@quorate/pki/chain';
 import { createCsr } from '@quorate/pki/csr';
 import { generateKey } from '@quorate/pki/keys';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { AgentContext } from './context';
 import type { Membership } from './dialer';
 import { getHostFacts } from './run-agent';

@@ -14,7 +14,7 @@ import type { VmConsole } from '@quorate/core/api/vm-console';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { AppRouter } from '@quorate/daemon/router';
 import { toOutcomeUnknown } from '@quorate/kit/terminal/unknown-outcome';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { Connection } from './context/connection';
 import { iterateSubscription, type StreamObserver } from './stream';
 import { attachConsole, type ConsoleHandlers } from './transport/console';

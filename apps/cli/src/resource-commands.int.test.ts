@@ -8,7 +8,7 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Command } from 'commander';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { parse } from 'yaml';
-import { z } from 'zod';
+import * as z from 'zod';
 import { defineResourceCommand } from './commands/resource-commands';
 import { createSpecOptions, listSpecFields } from './commands/spec-options';
 import { describeTree } from './completion/tree';

@@ -19,7 +19,7 @@ import {
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
 const MIB = 2 ** 20;

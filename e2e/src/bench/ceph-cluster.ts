@@ -11,7 +11,7 @@ import { type Command, parseOutput, runCommands } from '@quorate/host/service/ce
 import { getConfigPath } from '@quorate/host/service/ceph/local';
 import { type ProcessCephHost, startProcessCephHost } from '@quorate/host/service/ceph/process-host';
 import { callHostService } from '@quorate/host/service/socket';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { listChildPids, readCommandLine } from '../harness/process-tree';
 import { StopWaitingError, waitFor } from '../harness/wait-for';
 

@@ -9,7 +9,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { chromium } from '@playwright/test';
-import { z } from 'zod';
+import * as z from 'zod';
 import { CHROMIUM_FLAGS } from '../harness/browser';
 import { childEnv } from '../harness/paths';
 import { expectSuccess, runCommand } from '../harness/run-command';

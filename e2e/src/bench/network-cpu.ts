@@ -8,7 +8,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { findSkipReason, type TestNamespace } from '@quorate/network/testing/namespaces';
 import { ROUTER_ADDRESS, startTestNetwork, type TestNetwork } from '@quorate/network/testing/test-network';
-import { z } from 'zod';
+import * as z from 'zod';
 import { repoRoot } from '../harness/paths';
 import { expectSuccess, runCommand } from '../harness/run-command';
 import { type Benchmark, notMeasured, rowWithLimit } from './benchmark';

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseOutput } from '@quorate/host/service/ceph/commands';
 import { TIMER_SECONDS } from '@quorate/host/service/ceph/tuning';
 import { run } from '@quorate/host/service/disks/programs';
-import { z } from 'zod';
+import * as z from 'zod';
 import { selfCpuMs } from '../harness/cpu-time';
 import { residentBytes } from '../harness/process-tree';
 import { waitFor } from '../harness/wait-for';

@@ -4,7 +4,7 @@ import { mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { computeId, toKey } from '@quorate/restic/crypto';
 import { encodeJson } from '@quorate/restic/repository';
-import { z } from 'zod';
+import * as z from 'zod';
 
 type Target = { readonly repository: string; readonly restic: (...args: string[]) => Promise<string> };
 

@@ -9,7 +9,7 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Cluster } from '../harness/cluster';
 import { exitedChildrenCpuMs } from '../harness/cpu-time';
 import { createVmHelpers } from '../harness/node-host';

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { withoutPadding } from '@quorate/core/vms/guest-memory';
 import { FILES } from '@quorate/qemu/arguments';
 import { connectSocket } from '@quorate/qemu/sockets';
-import { z } from 'zod';
+import * as z from 'zod';
 
 type RunCommand = (execute: string, args?: object) => Promise<void>;
 

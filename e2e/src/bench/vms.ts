@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { JobSchema } from '@quorate/core/api/jobs';
 import { PoolScanResultSchema } from '@quorate/core/api/pools';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Cluster } from '../harness/cluster';
 import { selfCpuMs } from '../harness/cpu-time';
 import { createVmHelpers } from '../harness/node-host';

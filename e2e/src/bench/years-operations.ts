@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { DatabaseUsageSchema } from '@quorate/core/api/database';
-import { z } from 'zod';
+import * as z from 'zod';
 import { ADMINISTRATOR, readPassword } from '../harness/administrator';
 import type { Cluster } from '../harness/cluster';
 import { expectStatus } from '../harness/operator';

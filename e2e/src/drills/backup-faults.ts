@@ -10,7 +10,7 @@ import path from 'node:path';
 import { JobSchema } from '@quorate/core/api/jobs';
 import { BackupRepositoryPasswordSchema, ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import { childEnv, testDir } from '../harness/paths';
 import { findChildrenByName } from '../harness/process-tree';

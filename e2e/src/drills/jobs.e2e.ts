@@ -11,7 +11,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { EnqueuedSchema, ListQueuesOutputSchema } from '@quorate/core/api/jobs';
 import { afterAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { etcdctlFlags } from '../harness/etcdctl';
 import { parseJsonBody } from '../harness/http';
 import { hasNamespaces } from '../harness/namespaces';

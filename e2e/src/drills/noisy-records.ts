@@ -7,7 +7,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { EnqueuedJobsSchema } from '@quorate/core/api/jobs';
 import { MAX_LABELS } from '@quorate/core/resources/metadata';
 import { expect } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type NewVmSpec, TINY_GUEST, toNewVm, waitForJob } from '../harness/vm-requests';
 import {
   FIRST_PORT,

@@ -5,7 +5,7 @@
  * `DRILL_SEED` is a list of integers, separated by commas. `DRILL_OPERATIONS` sets the number of operations per seed.
  */
 import { afterAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createNodeHosts } from '../harness/node-host';
 import { canRunOverlay } from '../harness/overlay-requirements';
 import { useCluster } from '../harness/test-cluster';

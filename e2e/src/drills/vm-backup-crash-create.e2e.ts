@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { statfsSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { hasQemu } from '../harness/vm-processes';
 import { combine, MIB, SERVICES, useBackupFaults } from './backup-faults';
 

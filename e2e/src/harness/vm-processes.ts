@@ -17,7 +17,7 @@ import {
 import { connect } from 'node:net';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
-import { z } from 'zod';
+import * as z from 'zod';
 import { isAlive, sendSignal } from './processes';
 import { waitFor } from './wait-for';
 

@@ -3,7 +3,7 @@ import { JobSchema } from '@quorate/core/api/jobs';
 import type { VmRequestSpecSchema } from '@quorate/core/api/vm-spec';
 import { VmChangeProgressSchema, VmChangeSchema, type vmKind } from '@quorate/core/api/vms';
 import type { Labels } from '@quorate/core/resources/metadata';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { Replica } from './replica';
 import { StopWaitingError, waitFor } from './wait-for';
 

@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { checkIdentityVersion } from '@quorate/core/versions/oldest-supported';
-import { z } from 'zod';
+import * as z from 'zod';
 import { isAlive } from '../harness/processes';
 import { LabError } from './lab-error';
 

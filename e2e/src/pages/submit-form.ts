@@ -2,7 +2,7 @@
 
 import { expect, type Locator, type Page, test } from '@playwright/test';
 import { VmChangeProgressSchema } from '@quorate/core/api/vms';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Replica } from '../harness/replica';
 import { waitForJob } from '../harness/vm-requests';
 import { StopWaitingError, waitFor } from '../harness/wait-for';

@@ -2,7 +2,7 @@
  * Defines what a drill and its producer and worker processes (`bin/job-client.ts`) exchange. A process reads its task
  * from its first argument, and writes one event per line to its standard output.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const JOB_KIND = 'drill.library';
 export const JOB_QUEUE = 'library';

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createQueue, createQuorateClient, createWorker } from '@quorate/client/package-entry';
 import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { ListQueuesOutputSchema } from '@quorate/core/api/jobs';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Cluster } from '../harness/cluster';
 import { createVmHelpers } from '../harness/node-host';
 import { residentBytes } from '../harness/process-tree';

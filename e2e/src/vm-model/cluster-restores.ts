@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { RestoreStartedOutputSchema, RestoreStatusOutputSchema } from '@quorate/core/api/restore';
 import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Replica } from '../harness/replica';
 import { StopWaitingError, waitFor } from '../harness/wait-for';
 import { waitForLinks } from './interruptions';

@@ -6,7 +6,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { DEVICES } from '@quorate/network/layout';
-import { z } from 'zod';
+import * as z from 'zod';
 import { StopWaitingError, waitFor } from '../harness/wait-for';
 import { isPortDenied, listAlwaysDeniedPorts, type Model, type ModelVm, PORTS } from './model';
 import { listQemus, type Qemu, type Testbed, WAIT } from './testbed';

@@ -10,7 +10,7 @@ import { type ErrorCode, getErrorDefinition } from '@quorate/core/errors/codes';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { AppRouter } from '@quorate/daemon/router';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Cluster } from '../harness/cluster';
 import { type createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import type { Replica } from '../harness/replica';

@@ -1,5 +1,5 @@
 import { describe, expect, expectTypeOf, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createHandler, createWorker, NonRetryableError } from './create-worker';
 import type { WorkerRun } from './published';
 import { createQueue } from './queue';

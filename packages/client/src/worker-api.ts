@@ -4,7 +4,7 @@
  */
 
 import type { JobReportSchema, SyncWorkerInputSchema, SyncWorkerOutput } from '@quorate/core/api/workers';
-import type { z } from 'zod';
+import type * as z from 'zod';
 
 type Json = z.infer<ReturnType<typeof z.json>>;
 type Call<I, O> = { readonly mutate: (input: I, options?: { readonly signal?: AbortSignal }) => Promise<O> };

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { type EtcdData, type RecordFlaw, toMinorVersion } from '@quorate/core/cluster/etcd-change';
-import { z } from 'zod';
+import * as z from 'zod';
 import { readBuckets } from './database-file';
 
 const MemberRecordSchema = z.object({ name: z.string().default(''), isLearner: z.boolean().default(false) });

@@ -2,7 +2,7 @@ import { tryParseJson } from '@quorate/core/text/json';
 import { type Clock, systemClock } from '@quorate/kit/clock';
 import { createLogTail, type LogTail } from '@quorate/kit/log-tail';
 import type { Logger } from '@quorate/kit/logger';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** etcd logs a few hundred lines during shutdown, and the reason for the shutdown comes before them. */
 const MAX_LINES = 400;

@@ -13,7 +13,7 @@ import { warnAndContinue } from '@quorate/kit/failure-log';
 import { mkdir, readdir, rm, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Etcdutl, RestoreTarget } from './etcdutl';
 import { reapOrphan } from './orphan';
 import { startPrivateEtcd } from './private-etcd';

@@ -11,7 +11,7 @@ import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
-import { z } from 'zod';
+import * as z from 'zod';
 
 // @stored data/etcd.pid
 export const PidSchema = z.object({ pid: z.number().int().positive(), startTime: z.string().nullable() });

@@ -17,7 +17,7 @@ import { SNAPSHOT_COMPRESSIONS } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { decryptStream, encryptStream } from '@quorate/kit/age';
 import { open } from '@quorate/kit/isolated-fs';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The age identity that the pki package derives from the cluster key `keyId`. */
 export type SnapshotFileKey = { readonly keyId: string; readonly identity: string };

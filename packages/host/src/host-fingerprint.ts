@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { access, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * `id` is a hash of /etc/machine-id, which must be kept confidential (machine-id(5)). `macs` contains hashes of the

@@ -10,7 +10,7 @@ import { describeCertificateFailure } from '@quorate/kit/certificate-failure';
 import { isProxyFailure } from '@quorate/kit/proxy-request';
 import { describeProxy, type ForwardProxy } from '@quorate/kit/proxy-settings';
 import { parseRetryAfter } from '@quorate/kit/retry-after';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const CODE_BY_NAME: Readonly<Record<string, ErrorCode>> = {
   AccessDenied: 'OBJECT_STORE_DENIED',

@@ -20,7 +20,7 @@ import { type JsonResponse, requestJson, type TlsOptions } from '@quorate/kit/ht
 import { sendHttp } from '@quorate/kit/http-send';
 import { getPeerChain } from '@quorate/kit/peer-chain';
 import { classifySocketError } from '@quorate/kit/socket-failure';
-import type { z } from 'zod';
+import type * as z from 'zod';
 
 export type ReplicaCall<S extends z.ZodType> = {
   /** The base URL of the replica listener, such as `https://host:8443`. */

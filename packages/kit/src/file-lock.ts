@@ -14,7 +14,7 @@ import { mkdir, readdir, readFile, rename, rm, rmdir, unlink, writeFile } from '
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { tryParseJson } from '@quorate/core/text/json';
-import { z } from 'zod';
+import * as z from 'zod';
 import { ignoreMissing } from './atomic-file';
 import { isProcessAlive, processStartTime } from './process-info';
 

@@ -11,7 +11,7 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Progress } from '@quorate/core/nodes/link';
 import { formatBytes } from '@quorate/core/text/format';
 import { describeIssue } from '@quorate/core/text/validation';
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   exchangeFrames,
   FRAME_MAX_BYTES,

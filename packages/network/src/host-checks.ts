@@ -1,6 +1,6 @@
 /** Inspects the host's own network configuration for conflicts with overlay networks. */
 import { toAppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Chain, filterHook } from './firewall/syntax';
 import type { Host } from './host';
 import { DEVICES, HOST_ADDRESS, RESOLVER_PORT } from './layout';

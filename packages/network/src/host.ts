@@ -12,7 +12,7 @@ import { exec } from '@quorate/kit/exec';
 import { execDetached } from '@quorate/kit/exec-detached';
 import type { Logger } from '@quorate/kit/logger';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Namespace } from './layout';
 
 type Command = readonly [string, ...string[]];

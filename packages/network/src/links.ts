@@ -1,6 +1,6 @@
 /** Compares the devices, addresses and routes of a namespace with the desired ones, and applies the difference. */
 import { readFile } from 'node:fs/promises';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Host } from './host';
 import type { Namespace } from './layout';
 import type { Counters } from './protocol';

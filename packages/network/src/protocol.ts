@@ -10,7 +10,7 @@ import {
   StateUpdateSchema,
   VniSchema,
 } from '@quorate/core/networks/network-state';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * What the service configures besides the states of the networks. It stores both, and restores them without the agent.

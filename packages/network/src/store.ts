@@ -6,7 +6,7 @@ import { HostFingerprintSchema, isDifferentHost, readHostFingerprint } from '@qu
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { Logger } from '@quorate/kit/logger';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type NodeSettings, NodeSettingsSchema } from './protocol';
 import { openStateCopies } from './state/copies';
 

@@ -8,7 +8,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readBytesIfExists, readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Asn1, getSignatureAlgorithm, loadAsn1, signContent, toArrayBuffer, verifySignature } from './asn1';
 import { splitPemCertificates } from './chain';
 import { leafFiles } from './leaf-files';

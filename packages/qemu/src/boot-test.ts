@@ -12,7 +12,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { getSlot, type VmSpec, type Volume } from '@quorate/core/vms/vm';
 import { getAttachedDisks } from '@quorate/core/vms/vm-disks';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
-import { z } from 'zod';
+import * as z from 'zod';
 import { diskNode, FILES } from './arguments';
 import { type BootVerdict, decideBootVerdict, OS_WRITE_BYTES } from './boot-verdict';
 import { describeExit } from './exit-report';

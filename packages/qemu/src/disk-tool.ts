@@ -5,7 +5,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type ExecOptions, type ExecResult, exec } from '@quorate/kit/exec';
 import { abortOnHang } from '@quorate/kit/isolated-directories';
 import { open } from '@quorate/kit/isolated-fs';
-import { z } from 'zod';
+import * as z from 'zod';
 import { hasExternalDataFile } from './disk-header';
 
 type Disk = { readonly path: string; readonly format: 'qcow2' | 'raw' };

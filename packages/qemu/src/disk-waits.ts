@@ -3,7 +3,7 @@
  * only completed requests. Open requests are visible in a virtio queue, or in the registers of a SATA controller.
  */
 import { isAppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
+import * as z from 'zod';
 import { diskDeviceId, locateSataDisk, scsiDiskId } from './hardware/devices';
 import type { Qmp } from './qmp';
 

@@ -4,7 +4,7 @@
  */
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
-import { z } from 'zod';
+import * as z from 'zod';
 import { withoutBackupPrefix } from './arguments';
 import { type DiskLocation, toImageOptions } from './disk-location';
 import type { Qmp } from './qmp';

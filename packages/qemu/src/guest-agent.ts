@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { basename } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Qmp } from './qmp';
 import { connectSocket } from './sockets';
 

@@ -1,6 +1,6 @@
 /** Reads the metrics of a running guest that neither its disks nor its process as a whole provide. */
 import { readFileSync } from 'node:fs';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Qmp } from './qmp';
 
 const CpusSchema = z.array(z.object({ 'thread-id': z.number().int() }));

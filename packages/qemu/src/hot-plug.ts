@@ -1,6 +1,6 @@
 /** Removes PCI devices from a running VM. Only the guest can complete a removal, and it may never do so. */
 import { isTimeout, withTimeout } from '@quorate/kit/abort';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Qmp } from './qmp';
 
 const PropertiesSchema = z.array(z.object({ name: z.string() }));

@@ -6,7 +6,7 @@
 import type { DiskLimits, VmSpec, Volume } from '@quorate/core/vms/vm';
 import type { SlottedDisk } from '@quorate/core/vms/vm-disks';
 import type { SomeVmSettings } from '@quorate/core/vms/vm-settings';
-import { z } from 'zod';
+import * as z from 'zod';
 import { diskNode, withoutBackupPrefix } from './arguments';
 import type { LiveProcess, NodeRequest } from './block-drivers/block-driver';
 import { getBlockDriver } from './block-drivers/volumes';

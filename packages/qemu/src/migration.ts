@@ -6,7 +6,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { TransferState } from '@quorate/core/nodes/transfer-progress';
 import { mustPauseToMigrate } from '@quorate/core/vms/guest-memory';
-import { z } from 'zod';
+import * as z from 'zod';
 import { diskNode } from './arguments';
 import { queryBlockNodes } from './backup/bitmaps';
 import { finishJob, toDiskError } from './disks';

@@ -16,7 +16,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { isTimeout, withTimeout } from '@quorate/kit/abort';
 import { execWithFiles } from '@quorate/kit/exec-files';
 import { abortOnHang } from '@quorate/kit/isolated-directories';
-import { z } from 'zod';
+import * as z from 'zod';
 import { FILES } from './arguments';
 import { openQmp, type Qmp } from './qmp';
 import { connectSocket } from './sockets';

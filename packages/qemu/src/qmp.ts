@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort } from '@quorate/kit/abort';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const MessageSchema = z.object({
   QMP: z.unknown().optional(),

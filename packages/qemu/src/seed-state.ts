@@ -13,7 +13,7 @@ import { getLocalName } from '@quorate/core/resources/names';
 import { parseAuthorizedKey } from '@quorate/core/vms/authorized-keys';
 import { type SeedChange, type SeedSettings, SeedSettingsSchema, type SeedVm } from '@quorate/core/vms/seed-calls';
 import { VmIdSchema } from '@quorate/core/vms/vm';
-import { z } from 'zod';
+import * as z from 'zod';
 import { buildNetworkConfig, getMacsBySlot, replaceMacs } from './seed-network';
 
 /** Bounds the size of a seed. A guest removes a key at its first boot after the reset, so old entries are rarely used. */

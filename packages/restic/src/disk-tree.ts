@@ -6,7 +6,7 @@
  * directories have constant timestamps, so snapshots share the trees of unchanged parts, and all holes share one tree.
  */
 import { ResticIdSchema } from '@quorate/core/vm-backups/repository-calls';
-import { z } from 'zod';
+import * as z from 'zod';
 import { parseJson } from './repository';
 
 const TreeNodeSchema = z.object({

@@ -5,7 +5,7 @@ import { untilAborted } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
 import { describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Backend, listIds } from './backend';
 import { computeId } from './crypto';
 import { acquireLock, withLock } from './lock';

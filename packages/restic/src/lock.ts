@@ -11,7 +11,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { raceAbort } from '@quorate/kit/abort';
 import { createMutex } from '@quorate/kit/mutex';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
-import { z } from 'zod';
+import * as z from 'zod';
 import { listIds } from './backend';
 import { computeId } from './crypto';
 import { encodeJson, loadJson, type Repository } from './repository';

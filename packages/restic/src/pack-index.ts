@@ -2,7 +2,7 @@
 
 import { AppError } from '@quorate/core/errors/app-error';
 import { REPOSITORY_PAGE_SIZE, ResticIdSchema } from '@quorate/core/vm-backups/repository-calls';
-import { z } from 'zod';
+import * as z from 'zod';
 import { listIds } from './backend';
 import { computeId } from './crypto';
 import { loadJson, type Repository } from './repository';

@@ -3,7 +3,7 @@ import { hkdfSync, randomBytes, scrypt } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { tryParseJson } from '@quorate/core/text/json';
 import type { Clock } from '@quorate/kit/clock';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Backend, CONFIG_FILE, type FileHandle, listIds, toRelativePath } from './backend';
 import { createCompressor, decompress } from './compression';
 import { computeId, decrypt, encrypt, KEY_BYTES, type Key, toKey } from './crypto';

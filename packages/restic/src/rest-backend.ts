@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { raceAbort } from '@quorate/kit/abort';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Backend, type FileHandle, readAll } from './backend';
 import { parseJson } from './repository';
 

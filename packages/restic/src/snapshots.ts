@@ -2,7 +2,7 @@
 
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { ResticIdSchema, type ResticSnapshot } from '@quorate/core/vm-backups/repository-calls';
-import { z } from 'zod';
+import * as z from 'zod';
 import { withLock } from './lock';
 import { loadJson, type Repository } from './repository';
 

@@ -9,7 +9,7 @@ import { withDiskServer } from '@quorate/qemu/backup/disk-server';
 import { type NbdExport, startNbdServer } from '@quorate/qemu/backup/nbd-server';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import { locateSmallVolume, readSmallVolume } from '@quorate/qemu/firmware/small-volume';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { type BackupContext, LOCAL_POOL_LOCATION } from './deps';
 import { bootTestVm, NBD_SOCKET, requireResources, withTestDirectory } from './verify';
 

@@ -26,7 +26,7 @@ import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { validateDiskHeader } from '@quorate/qemu/disk-header';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { DiskSource } from '@quorate/restic/snapshot-writer';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { LockedVm } from '../vms/service';
 import { openStoredBitmaps } from '../vms/stored-bitmaps';
 import { type BackupContext, LOCAL_POOL_LOCATION } from './deps';

@@ -8,7 +8,7 @@ import { withDiskServer } from '@quorate/qemu/backup/disk-server';
 import type { NbdClient } from '@quorate/qemu/backup/nbd-client';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { CallContext } from '../context';
 import { type PoolEntry, withWriteLimit } from '../pools/driver';
 import { type DiskContent, withCapture } from './capture';

@@ -8,7 +8,7 @@ import type { RepositoryDestination } from '@quorate/core/vm-backups/repository-
 import { listFirmwareKinds } from '@quorate/core/vms/firmware';
 import { getAttachedDisks, getAttachedSlots } from '@quorate/core/vms/vm-disks';
 import type { SnapshotWriter } from '@quorate/restic/snapshot-writer';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { CallContext } from '../context';
 import { reportOutages } from '../repositories/repair-calls';
 import type { LockedVm } from '../vms/service';

@@ -4,7 +4,7 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import { backupCalls, backupDiskFile } from '@quorate/core/vm-backups/backup-calls';
 import { RESTORE_BACKING } from '@quorate/qemu/disk-header';
 import { createDiskTool } from '@quorate/qemu/disk-tool';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { AgentContext } from '../context';
 import type { BackupContext } from './deps';
 import { serveBackup } from './serve';

@@ -5,7 +5,7 @@ import { withDiskServer } from '@quorate/qemu/backup/disk-server';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import type { SnapshotReader } from '@quorate/restic/snapshot-reader';
 import type { Extent } from '@quorate/restic/snapshot-writer';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { CallContext } from '../context';
 import type { BackupContext } from './deps';
 

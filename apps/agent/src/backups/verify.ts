@@ -24,7 +24,7 @@ import { stopSwtpm } from '@quorate/qemu/firmware/swtpm';
 import type { Qemu } from '@quorate/qemu/probe';
 import { findQemu } from '@quorate/qemu/process';
 import { removeRunDirectory } from '@quorate/qemu/remove-run-directory';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { CallContext } from '../context';
 import { withSpaceWatch } from '../pools/etcd-space';
 import type { BackupContext } from './deps';

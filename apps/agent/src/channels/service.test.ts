@@ -8,7 +8,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { channelCalls, channelStreams } from '@quorate/core/nodes/channel-calls';
 import { nodeStream } from '@quorate/core/nodes/link';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { withLastingChannel, withNodeChannel } from '../client/node-channel';
 import { linkInMemory } from '../testing/link-in-memory';
 

@@ -9,7 +9,7 @@ import type { AgentRequest, NodeCall, NodeStream, Progress } from '@quorate/core
 import { claimRequests } from '@quorate/core/vms/claims';
 import { fencingSyncRequest } from '@quorate/core/vms/ha-suspension';
 import { openWire, parseMessage, type Wire } from '@quorate/kit/wire';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * The interface through which a replica reaches the connected agents. Calls and streams throw `NODE_UNREACHABLE` if the

@@ -8,7 +8,7 @@ import { untilAborted } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { joinStreams } from '@quorate/kit/wire-stream';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { NodeLinks } from './links';
 
 /** Permits the node `client` to open `stream` with `input` on the node `server`. The two can be the same node. */

@@ -5,7 +5,7 @@ import { type RepositoryDestination, repositoryStreams } from '@quorate/core/vm-
 import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { NodeLinks } from './links';
 import { withLastingChannel } from './node-channel';
 

@@ -21,7 +21,7 @@ import {
   TPM_DIR,
 } from '@quorate/qemu/firmware/swtpm';
 import { readTpmArchive, type TpmArchive, writeTpmArchive } from '@quorate/qemu/firmware/tpm-archive';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { FirmwareDeps, VmLocation } from './deps';
 
 /** Describes the working copy in a VM's directory. */

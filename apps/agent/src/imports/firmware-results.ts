@@ -7,7 +7,7 @@ import { tryParseJson } from '@quorate/core/text/json';
 import { type FirmwareVolumeKind, FirmwareVolumeKindSchema } from '@quorate/core/vms/firmware';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { mkdir, readdir, rm, stat } from '@quorate/kit/isolated-fs';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const ResultSchema = z.object({ note: z.string().nullable(), secureBoot: z.boolean().optional() });
 export type FirmwareResult = z.infer<typeof ResultSchema>;

@@ -7,7 +7,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { MAX_GUEST_ADDRESSES_PER_NIC } from '@quorate/core/vms/guest-addresses';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { RunningVm } from './hot-plug';
 import type { NicFiles } from './nic-files';
 import { hasUserStack, listSlottedNics, type SlottedNic } from './nic-plan';

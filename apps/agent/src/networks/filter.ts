@@ -16,7 +16,7 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createMutex } from '@quorate/kit/mutex';
 import { isOlder } from '@quorate/network/state/copy';
 import { findNfsServers } from '@quorate/qemu/disk-access';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { AgentContext } from '../context';
 
 // @stored node/networks/reports.json

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { type LocalPort, LocalPortSchema } from '@quorate/core/networks/network-state';
 import { VhostProblemSchema } from '@quorate/core/vms/nic-queues';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import { TapSchema } from './taps';
 
 // @stored node/networks/nics

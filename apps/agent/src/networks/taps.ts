@@ -10,7 +10,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { ETHERNET_MTU } from '@quorate/core/networks/nic-options';
 import type { VhostProblem } from '@quorate/core/vms/nic-queues';
 import { exec } from '@quorate/kit/exec';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const BytesSchema = z.object({ bytes: z.number() });
 const LinksSchema = z.array(

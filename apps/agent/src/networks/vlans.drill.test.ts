@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { withGuestAgent } from '@quorate/qemu/guest-agent';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createTapManager, type Tap } from './taps';
 
 const IMAGE = join(import.meta.dirname, '../../../../.quorate/tools/debian-guest.qcow2');

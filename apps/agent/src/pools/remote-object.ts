@@ -14,7 +14,7 @@ import { untilAborted } from '@quorate/kit/abort';
 import type { ExternalPass } from '@quorate/kit/external-gate';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { createRateLimit } from '@quorate/kit/rate-limit';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { AgentContext } from '../context';
 import { createDuplex } from './streams';
 

@@ -14,7 +14,7 @@ import type { PoolLocation, Volume } from '@quorate/core/vms/vm';
 import { chmod, type FileHandle, open } from '@quorate/kit/isolated-fs';
 import { findStandaloneQcow2Problem, validateDiskHeader } from '@quorate/qemu/disk-header';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { AgentContext } from '../context';
 import { type PoolDriver, withWriteLimit } from './driver';
 

@@ -9,7 +9,7 @@ import { computeId } from '@quorate/restic/crypto';
 import { createRestBackend } from '@quorate/restic/rest-backend';
 import { installedRestic, runStockRestic } from '@quorate/restic/testing/installed';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { withRemoteRepository } from '../client/remote-repository';
 import { createPoolService } from '../pools/service';
 import { linkInMemory } from '../testing/link-in-memory';

@@ -16,7 +16,7 @@ import type { DiskLocation } from '@quorate/qemu/disk-location';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { expect, it, onTestFinished } from 'vitest';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { createPoolService } from '../pools/service';
 import { startServices } from '../services';
 import { linkInMemory } from './link-in-memory';

@@ -22,7 +22,7 @@ import { installedDiskIo } from '@quorate/qemu/testing/disk-io';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { expect, onTestFinished } from 'vitest';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { AgentContext } from '../context';
 import type { Forwarding } from '../networks/forward-ports';
 import { createFileOperations } from '../pools/directory-operations';

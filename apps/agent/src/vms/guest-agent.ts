@@ -13,7 +13,7 @@ import { createMutex } from '@quorate/kit/mutex';
 import { queryGuestAgentChannel, type RunGuestCommand, withGuestAgent } from '@quorate/qemu/guest-agent';
 import type { Launcher } from '@quorate/qemu/launcher';
 import type { Qmp } from '@quorate/qemu/qmp';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { AgentContext } from '../context';
 import { startThawHelper, type ThawHelper } from './thaw-helper';
 

@@ -20,7 +20,7 @@ import {
 } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { createSerial, type Serial } from '@quorate/qemu/serial';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ActiveRun, ObservedState } from './active-run';
 import { compareWithRun, dateStatus, isCausedByAgent, observeState } from './active-run';
 import type { VmContext } from './deps';

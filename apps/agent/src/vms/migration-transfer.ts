@@ -23,7 +23,7 @@ import {
 } from '@quorate/qemu/migration';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket, listenSocket } from '@quorate/qemu/sockets';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { AgentContext, CallContext } from '../context';
 import { withQemuOutput } from './active-run';
 import { type DirectMigration, dialTarget, listenForSource } from './direct-migration';

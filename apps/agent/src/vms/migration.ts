@@ -24,7 +24,7 @@ import { announceGuest, cancelOutgoingMigration, EXPORT_DIR, mustPauseGuest } fr
 import { deleteMigrationKeyFile } from '@quorate/qemu/migration-tls';
 import { findKvmDeviceProblem } from '@quorate/qemu/probe';
 import type { Qmp } from '@quorate/qemu/qmp';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { AgentContext } from '../context';
 import type { VmContext } from './deps';
 import { DEVICES } from './devices/table';

@@ -14,7 +14,7 @@ import type { Logger } from '@quorate/kit/logger';
 import { createMutex } from '@quorate/kit/mutex';
 import { NETWORK_ACCESS_LEVELS } from '@quorate/qemu/launcher';
 import { removeRunDirectory } from '@quorate/qemu/remove-run-directory';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const RECORD_FILE = 'record.json';
 const FenceSchema = FencedSchema.shape.fence;

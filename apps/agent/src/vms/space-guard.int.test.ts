@@ -10,7 +10,7 @@ import { untilAborted } from '@quorate/kit/abort';
 import { runDiskCommand, withSpareMonitor } from '@quorate/qemu/testing/guest-writes';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { describe, expect, it, onTestFinished, type TestContext } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { getFileBytes, readEtcdSpace, releaseEtcdReserve } from '../etcd-reserve';
 import { limitWritesForEtcd, readGuestReserveBytes } from '../pools/etcd-space';
 import { openTestNode, signal } from '../testing/test-node';

@@ -10,7 +10,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { Volume } from '@quorate/core/vms/vm';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { type Loop, runLoop } from '@quorate/kit/loop';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { AgentContext } from '../context';
 import {
   createEtcdSpaceReader,

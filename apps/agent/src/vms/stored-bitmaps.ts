@@ -23,7 +23,7 @@ import {
 import { validateDiskHeader } from '@quorate/qemu/disk-header';
 import { createDiskTool } from '@quorate/qemu/disk-tool';
 import type { Qmp } from '@quorate/qemu/qmp';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ActiveRun, ExportedBitmaps } from './active-run';
 import type { VmContext } from './deps';
 import type { DeviceVm } from './devices/device';

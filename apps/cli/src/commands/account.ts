@@ -4,7 +4,7 @@ import { RecoveryCodesOutputSchema, RevokedSessionsSchema, StartTwoFactorOutputS
 import { ListPasskeysOutputSchema, type Passkey, PasskeyOutputSchema } from '@quorate/core/api/passkeys';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
-import { z } from 'zod';
+import * as z from 'zod';
 import { signInTo } from '../context/sign-in';
 import type { CommandFactory } from '../usage/command-factory';
 import { defineChoiceCommand } from '../usage/forms';

@@ -12,7 +12,7 @@ import { RecoveryKitStateSchema } from '@quorate/core/api/recovery-kit';
 import { isNewBucket } from '@quorate/core/cluster-backups/snapshots/off-site-location';
 import type { BackupRulesText } from '@quorate/core/cluster-backups/snapshots/rules-text';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';

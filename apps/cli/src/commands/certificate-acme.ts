@@ -15,7 +15,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';

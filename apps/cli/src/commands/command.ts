@@ -7,7 +7,7 @@ import type { Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeIssue } from '@quorate/core/text/validation';
 import { Command } from 'commander';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 

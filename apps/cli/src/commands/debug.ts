@@ -18,7 +18,7 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { bundleFileName } from '@quorate/core/health/bundle-name';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 import { count, formatBytes } from '../view/format';

@@ -3,7 +3,7 @@
  * Input validation, pagination, `--watch`, the confirmation prompt and `-o json` are then the same for every noun.
  */
 import type { Command } from 'commander';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';

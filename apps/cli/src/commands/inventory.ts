@@ -5,7 +5,7 @@ import { isIP } from 'node:net';
 import type { Vm } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { SearchDomainSchema } from '@quorate/core/vms/vm';
-import { z } from 'zod';
+import * as z from 'zod';
 import { buildProxyCommand, getInstalledProgram, getTunnelOptions, SSH_DOMAIN } from '../ssh-options';
 import type { CommandFactory } from '../usage/command-factory';
 import { shellQuote } from '../view/browse';

@@ -17,7 +17,7 @@ import {
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';

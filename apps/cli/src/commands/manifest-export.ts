@@ -10,7 +10,7 @@ import { type KnownKind, RESOURCE_KINDS } from '@quorate/core/api/resource-kinds
 import { AppError } from '@quorate/core/errors/app-error';
 import { createManifestJsonSchema } from '@quorate/core/manifests/json-schema';
 import type { Command } from 'commander';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { getOutputFormat, serialize } from '../output';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';

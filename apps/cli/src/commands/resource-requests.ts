@@ -1,6 +1,6 @@
 /** The API requests that every kind of resource has. Each function validates its request before it connects. */
 import type { ResourceKind, ResourceOf } from '@quorate/core/api/resources';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { getRouter } from '../client';
 import type { Session } from '../session';
 import { validateInput } from './command';

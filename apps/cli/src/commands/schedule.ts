@@ -11,7 +11,7 @@ import {
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatDuration } from '@quorate/core/text/duration';
 import { Option } from 'commander';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';

@@ -12,7 +12,7 @@ import {
 import { AppError } from '@quorate/core/errors/app-error';
 import { findClosestMatch } from '@quorate/kit/closest-match';
 import { Command } from 'commander';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';

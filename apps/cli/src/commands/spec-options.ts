@@ -1,6 +1,6 @@
 /** Derives command-line options from the top-level fields of a spec, for the generic `create` and `set` commands. */
 import { Option } from 'commander';
-import { z } from 'zod';
+import * as z from 'zod';
 import { shellQuote } from '../view/browse';
 import { toKebabCase } from './command';
 

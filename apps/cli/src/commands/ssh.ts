@@ -4,7 +4,7 @@ import { ListVmsOutputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { SearchDomainSchema } from '@quorate/core/vms/vm';
 import { execInteractive } from '@quorate/kit/exec-interactive';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { QuorateClient } from '../client';
 import {
   buildProxyCommand,

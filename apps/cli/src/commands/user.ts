@@ -5,7 +5,7 @@ import { ROLES, type Role } from '@quorate/core/access/role';
 import { CreateUserOutputSchema, ListUsersOutputSchema, type User, UserOutputSchema } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import { Option } from 'commander';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { QuorateClient } from '../client';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';

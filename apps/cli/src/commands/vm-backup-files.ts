@@ -11,7 +11,7 @@ import {
 } from '@quorate/core/api/vm-backup-files';
 import type { GuestFile, GuestFileSystem, GuestListing } from '@quorate/core/vm-backups/guest-files';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';

@@ -7,7 +7,7 @@ import {
   OneBackupRepositorySchema,
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatBytes, formatTimeAgo } from '../view/format';

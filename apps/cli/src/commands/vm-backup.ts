@@ -21,7 +21,7 @@ import {
 import { FullNameSchema } from '@quorate/core/vms/vm';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { type Command, Option } from 'commander';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';

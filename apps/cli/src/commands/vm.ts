@@ -13,7 +13,7 @@ import {
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
 import { Option } from 'commander';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { formatBytes } from '../view/format';

@@ -10,7 +10,7 @@ import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Environment } from '@quorate/kit/environment';
 import { secretFile } from '@quorate/kit/terminal/secret-output';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const CredentialSchema = z.object({
   /** The API token in plaintext. */

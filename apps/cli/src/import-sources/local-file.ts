@@ -6,7 +6,7 @@ import type { ByteRange } from '@quorate/core/ova/tar';
 import { tryParseJson } from '@quorate/core/text/json';
 import { MAX_PART_BYTES } from '@quorate/core/vms/vm-import-calls';
 import { exec } from '@quorate/kit/exec';
-import { z } from 'zod';
+import * as z from 'zod';
 
 export type LocalFile = Awaited<ReturnType<typeof openLocalFile>>;
 

@@ -1,7 +1,7 @@
 /** Formats jobs as tables and as single lines. The details of one job are formatted in job.ts. */
 import type { EnqueuedSchema, Job } from '@quorate/core/api/jobs';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { formatTimeAgo, formatTimeUntil } from './format';
 import { type DisplayOptions, formatTable } from './table';
 

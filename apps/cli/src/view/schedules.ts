@@ -3,7 +3,7 @@
 import type { ListSchedulesOutputSchema, Schedule } from '@quorate/core/api/schedules';
 import { formatDuration } from '@quorate/core/text/duration';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';
 import { formatKeyValues, formatTable } from './table';
 

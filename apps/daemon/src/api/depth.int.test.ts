@@ -7,7 +7,7 @@ import path from 'node:path';
 import { DEPTH_MAX, isTooDeep } from '@quorate/core/api/depth';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { readYaml } from '../config/yaml-source';
 import { validateRecord } from '../main/records';
 import { useRealApi } from '../main/testing/real-api';

@@ -6,7 +6,7 @@
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Readiness } from '../modules/cluster/health/readiness';
 import type { ApiServices } from '../platform/rpc/services';
 

@@ -9,7 +9,7 @@ import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { TRPCError } from '@trpc/server';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createVirtualIpStore } from '../modules/cluster/virtual-ip/store';
 import { createEventsStore } from '../platform/events/store';
 import { t } from '../platform/rpc/init';

@@ -2,7 +2,7 @@
 
 import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import { describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { t } from '../platform/rpc/init';
 import { listProcedures, type ProcedureDeclaration } from '../platform/rpc/introspect';
 import { operatorProcedure } from '../platform/rpc/procedures';

@@ -32,7 +32,7 @@ import {
 import { RejoinRequestSchema, RejoinResponseSchema } from '@quorate/core/join/rejoin';
 import type { PeerIdentity } from '@quorate/pki/types';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { z } from 'zod';
+import * as z from 'zod';
 import { requestSignal } from './http/request-signal';
 import type { RecoveryReplicaPort, ReplicaPort, RestoreReplicaPort } from './ports';
 import type { Peer } from './replica-access';

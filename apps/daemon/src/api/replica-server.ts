@@ -56,7 +56,7 @@ import {
 import { Sha256Schema } from '@quorate/core/text/checksums';
 import type { Logger } from '@quorate/kit/logger';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createApp, type ServerCertificate } from './http/app';
 import { type FailureCounter, type RateLimits, registerRateLimits } from './http/rate-limits';
 import { requestSignal } from './http/request-signal';

@@ -7,7 +7,7 @@ import { readEnvironment } from '@quorate/kit/environment';
 import type { ExternalPass } from '@quorate/kit/external-gate';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
 import { Command } from 'commander';
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   applyBucketRollback,
   listLargestChanges,

@@ -7,7 +7,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { restartUnit, unitState } from '@quorate/host/systemd';
 import { deliverSecret, SECRET_STDOUT, secretFile } from '@quorate/kit/terminal/secret-output';
 import { Command } from 'commander';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { nameFirstHost } from '../config/edit-config-for-join';
 import { resolvePaths } from '../config/paths';
 import { guessDashboardUrl } from '../modules/cluster/supervisor/urls';

@@ -8,7 +8,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { readEnvironment } from '@quorate/kit/environment';
 import { normalizeFingerprint } from '@quorate/pki/fingerprint';
-import { z } from 'zod';
+import * as z from 'zod';
 import { listConfigKeys } from '../config/config-keys';
 import { configInvalidError } from '../config/config-problem';
 import { editConfigForJoin, JOIN_KEYS } from '../config/edit-config-for-join';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 
 // @stored data/last-error.json
 export const LastErrorSchema = z.object({ code: z.string(), message: z.string(), hint: z.string(), pid: z.number() });

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toProblem } from '@quorate/core/errors/problem';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createLocalApi } from './local-api';
 
 type Respond = (response: ServerResponse) => void;

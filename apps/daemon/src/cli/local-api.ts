@@ -15,7 +15,7 @@ import { isErrorCode } from '@quorate/core/errors/codes';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import { requestJson } from '@quorate/kit/http-json';
 import { CHECK_OUTCOME_MS, checkingNotice, toOutcomeUnknown } from '@quorate/kit/terminal/unknown-outcome';
-import { z } from 'zod';
+import * as z from 'zod';
 import { resolvePaths } from '../config/paths';
 import { type ConfigOptions, loadConfigFromOptions } from './options';
 

@@ -1,7 +1,7 @@
 // Reads the state of the daemon on this host and restarts it, through admin socket endpoints that work without etcd.
 
 import { requestJson } from '@quorate/kit/http-json';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const LocalStateSchema = z.object({
   pid: z.number(),

@@ -10,7 +10,7 @@ import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { createReplicaClient } from '@quorate/host/replica-client';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createHost, createQuoratedHarness, type Daemon, type Host, type QuoratedHarness } from './testing/quorated';
 
 const ADDRESS = '127.0.107.20';

@@ -4,7 +4,7 @@
  */
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { lazy } from '@quorate/kit/lazy';
-import { z } from 'zod';
+import * as z from 'zod';
 
 export type ConfigKeyType = 'text' | 'duration' | 'number' | 'boolean' | 'choice' | 'map';
 

@@ -1,7 +1,7 @@
 /** Translates zod's validation issues into messages about the configuration file's keys and values. */
 
 import { findClosestMatch } from '@quorate/kit/closest-match';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { ConfigGroup, ConfigKey } from './config-keys';
 import { getAt, isTree, type Tree } from './tree';
 

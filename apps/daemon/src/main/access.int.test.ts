@@ -18,7 +18,7 @@ import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import { getSerial } from '@quorate/pki/revocation-list';
 import type { CertKind, ClusterCa, KeyAndCert } from '@quorate/pki/types';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type PublicRow, publicRows, type ReplicaRow, replicaRows } from '../api/access-matrix';
 import { REPLICA_RULES } from '../api/replica-access';
 import { idleReplicaServer } from '../api/testing/idle-replica-server';

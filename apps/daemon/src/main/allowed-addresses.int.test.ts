@@ -5,7 +5,7 @@ import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { VmMovePlanSchema } from '@quorate/core/api/vm-move';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 import { createManifestClient, toDocument } from './testing/manifest-client';

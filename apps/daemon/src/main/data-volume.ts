@@ -9,7 +9,7 @@ import { DATA_MISSING } from '@quorate/core/exit-reasons/exit-reasons';
 import { tryParseJson } from '@quorate/core/text/json';
 import { isOnSeparateFileSystem } from '@quorate/host/disk';
 import { pathExists, readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 
 // @stored data/volume-marker
 export const VolumeMarkerSchema = z.object({ v: z.literal(1), dataDir: z.string() });

@@ -6,7 +6,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { EtcdExit } from '@quorate/etcd/api';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ReplicaPaths } from '../config/paths';
 
 /** The content of `etcd-closed.json`. `mark` is the result of `readEtcdDataStamp`. */

@@ -7,7 +7,7 @@ import { filterKinds, type StoredKind } from '@quorate/core/browse/kinds';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { DOCUMENT_SCHEMAS } from '@quorate/core/manifests/documents';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { RESOURCE_DEFINITIONS } from '../modules/resources/definitions/resources';
 import { findBreaks, type JsonSchema, toJsonSchema } from './testing/format-breaks';
 import { expectCompatibleSchemas, REPOSITORY } from './testing/format-fixtures';

@@ -13,7 +13,7 @@ import { installedQemu } from '@quorate/qemu/testing/installed';
 import { installedRestic } from '@quorate/restic/testing/installed';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { z } from 'zod';
+import * as z from 'zod';
 import { runInProcess } from '../cli/testing/run-in-process';
 import { POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { type JsonSchema, toJsonSchema } from './testing/format-breaks';

@@ -46,7 +46,7 @@ import {
 } from '@quorate/qemu/testing/inspect-vm';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 

@@ -8,7 +8,7 @@ import * as isolatedFs from '@quorate/kit/isolated-fs';
 import * as guestAccess from '@quorate/qemu/guest-access-test';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 import { createManifestClient, toDocument } from './testing/manifest-client';

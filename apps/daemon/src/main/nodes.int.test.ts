@@ -37,7 +37,7 @@ import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import { getSerial } from '@quorate/pki/revocation-list';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { replicaRows } from '../api/access-matrix';
 import { idleReplicaServer } from '../api/testing/idle-replica-server';
 import { keys, keysForKind } from '../platform/store/keys';

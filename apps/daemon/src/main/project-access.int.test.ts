@@ -11,7 +11,7 @@ import { toFullName } from '@quorate/core/resources/names';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { WebSocket } from 'ws';
-import { z } from 'zod';
+import * as z from 'zod';
 import { AUDIT_EXPORT_PATH } from '../api/rest/audit-export';
 import type { RestOperation } from '../api/rest/operations';
 import {

@@ -15,7 +15,7 @@ import { installedQemu } from '@quorate/qemu/testing/installed';
 import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { installedRestic } from '@quorate/restic/testing/installed';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { acquireLock } from '@quorate/kit/file-lock';
-import { z } from 'zod';
+import * as z from 'zod';
 import { readAssignment, resolveInterface } from '../modules/cluster/virtual-ip/assignment';
 import { createVirtualIpDriver } from '../modules/cluster/virtual-ip/driver';
 import { openFormerPeers, tryReadIdentity } from './rejoin-client';

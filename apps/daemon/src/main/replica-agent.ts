@@ -14,7 +14,7 @@ import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atom
 import type { Closer } from '@quorate/kit/closer';
 import type { Logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
-import { z } from 'zod';
+import * as z from 'zod';
 
 // @stored node/replica.json
 export const ReplicaFileSchema = z.object({

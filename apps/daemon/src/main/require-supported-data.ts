@@ -4,7 +4,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { tryParseJson } from '@quorate/core/text/json';
 import { checkIdentityVersion } from '@quorate/core/versions/oldest-supported';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The identity files of a replica and of a node. Each one records the version that last wrote it. */
 const IDENTITY_FILES = ['identity.json', 'node/node.json'];

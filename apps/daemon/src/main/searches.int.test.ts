@@ -9,7 +9,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { defineJobKind } from '../modules/jobs/job-kind';
 import { createJobsEngine } from '../modules/jobs/queue/engine';
 import { createJobsService } from '../modules/jobs/queue/jobs-service';

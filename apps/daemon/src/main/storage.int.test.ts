@@ -23,7 +23,7 @@ import { imageKind } from '@quorate/core/api/images';
 import { PoolVolumesSchema } from '@quorate/core/api/pools';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 

@@ -29,7 +29,7 @@ import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import { installedRestic } from '@quorate/restic/testing/installed';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createWebSocketStream, WebSocket } from 'ws';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys, keysForKind } from '../platform/store/keys';
 import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';

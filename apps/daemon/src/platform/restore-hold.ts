@@ -6,7 +6,7 @@ import { StoredReviewSchema } from '@quorate/core/cluster-backups/restore/review
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { createFeed } from '@quorate/kit/feed';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from './store/confirmed-read';
 import { keys } from './store/keys';
 import { createCodec, type RecordsEtcd, tryDecode } from './store/records';

@@ -1,7 +1,7 @@
 // The default mode of `npm run bench:jobs`: compares Quorate with BullMQ through their public client libraries.
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ResultRow } from '../../bench/benchmark';
 import { interleave } from '../../bench/interleaved';
 import { PEERS, prepareBullMq } from '../peers/install-peers';

@@ -3,7 +3,7 @@
  * here has the library's default value.
  */
 import { pathToFileURL } from 'node:url';
-import { z } from 'zod';
+import * as z from 'zod';
 import { benchJobsDir } from '../paths';
 import { loadPeer } from '../peers/load-peer';
 import { log } from '../report';

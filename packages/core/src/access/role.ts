@@ -3,7 +3,7 @@
  * restrict an API token to some areas of the API. User sessions have no scopes.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { AppError } from '../errors/app-error';
 
 /**

@@ -1,6 +1,6 @@
 // Validation of usernames and display names, shared by the API and its clients.
 
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The name that a user enters to sign in. Usernames are compared exactly, without normalization. */
 export const UserNameSchema = z

@@ -1,5 +1,5 @@
 /** The stored records of the ACME certificate, and the rules for when the cluster orders one. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type AcmeSettings, AcmeSettingsSchema } from '../api/acme';
 
 const MINUTE_MS = 60_000;

@@ -2,7 +2,7 @@
  * The records of alert channels and mutes, and the pure rules that decide which notification a channel should receive.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Channel, ChannelSchema, type QuietHours } from '../api/alert-channels';
 import { QUORUM_KEY } from '../incidents/causes';
 import { getNotified, type IncidentRecord, isWithin, SETTLE_MS } from '../incidents/record';

@@ -1,5 +1,5 @@
 /** API schemas for managing users, sessions, two-factor authentication (2FA) and API tokens. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { ProjectRoleSchema, ProjectRolesSchema, RoleSchema, ScopeSchema } from '../access/role';
 import { DisplayNameSchema, UserNameSchema } from '../access/user-name';
 import { ProjectNameSchema } from '../resources/names';

@@ -2,7 +2,7 @@
  * API schemas for the certificate that the cluster orders from an ACME CA (RFC 8555). The values are passed to certbot
  * in arguments, INI files and paths, so every text field allows only the characters that it needs.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { CertificateSchema } from './certificates';
 
 export const DEFAULT_ACME_DIRECTORY = 'https://acme-v02.api.letsencrypt.org/directory';

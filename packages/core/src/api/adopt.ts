@@ -6,7 +6,7 @@
  * cluster and the host.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { JoinCheckSchema, JoinProgressSchema } from '../cluster/join-saga';
 import { MemberNameSchema } from '../cluster/member';
 

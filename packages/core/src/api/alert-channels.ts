@@ -1,6 +1,6 @@
 /** API schemas for an alert channel and its quiet hours. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { SeveritySchema } from '../health/health-check';
 import { TimeZoneSchema } from '../schedules/time-zone';
 

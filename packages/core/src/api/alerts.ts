@@ -1,5 +1,5 @@
 /** API schemas for alert channels and mutes (`/v1/alerts`). */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 import { HealthCheckCodeSchema, type Severity, SeveritySchema } from '../health/health-check';
 import { DurationSchema } from '../text/duration';

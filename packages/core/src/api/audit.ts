@@ -1,5 +1,5 @@
 /** API schemas for the audit log, which has one entry for every requested change. The entries form hash chains. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { AuditClassSchema, AuditEntrySchema } from '../audit/entry';
 import { ProjectNameSchema } from '../resources/names';
 

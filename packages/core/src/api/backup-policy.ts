@@ -2,7 +2,7 @@
  * API schemas for the cluster-wide backup policy (`/v1/backups/policy`). The policy uses the same keys and value
  * formats as `workers.backup` in the configuration file.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { BackupRulesTextSchema } from '../cluster-backups/snapshots/rules-text';
 import { type BackupRules, BackupRulesSchema, CompleteBackupRulesSchema } from '../config/backup-schema';
 import { S3ConfigSchema } from '../config/off-site-schema';

@@ -3,7 +3,7 @@
  * verified by a test restore and copied to other replicas.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { DeletionReasonSchema } from '../cluster-backups/snapshots/deleted';
 import { BackupStatusSchema, SnapshotSchema } from '../cluster-backups/snapshots/reports';
 import { parseSnapshotTime } from '../cluster-backups/snapshots/snapshot-name';

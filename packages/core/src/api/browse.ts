@@ -2,7 +2,7 @@
  * API schemas for browsing a cluster backup (`/v1/backups/{name}/…`): listing and reading its records, and comparing
  * them with the live state or with another backup.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { parseSnapshotTime } from '../cluster-backups/snapshots/snapshot-name';
 import { JsonSchema } from '../text/json-value';
 import { SnapshotNameSchema } from './backups';

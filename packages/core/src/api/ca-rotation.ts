@@ -1,5 +1,5 @@
 /** API schemas for rotating the cluster CA without downtime (`/v1/ca/rotation`). */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The `result` of the task `ca.rotate`: the fingerprints of the old and the new CA. */
 export const CaRotationResultSchema = z.object({ from: z.string(), to: z.string() });

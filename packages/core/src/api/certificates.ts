@@ -1,5 +1,5 @@
 /** API schemas for listing the certificates of the replicas, and for uploading one. No response has a private key. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberIdSchema } from '../cluster/member';
 
 /** The purposes of the certificate files in `pki/` and `ca/`. See the daemon's `certificates/DESIGN.md`. */

@@ -1,5 +1,5 @@
 /** API schemas for the cloud-init settings of a VM and for the SSH keys that users save. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { findKeyProblem } from '../vms/authorized-keys';
 import { ComputeNameSchema, FullNameSchema } from '../vms/vm';
 import { WarningsSchema } from './warnings';

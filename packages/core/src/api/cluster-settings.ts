@@ -1,5 +1,5 @@
 /** API schemas for the settings that are stored in the cluster and apply to every replica. */
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   isSecretSetting,
   SETTING_GROUPS,

@@ -1,5 +1,5 @@
 /** The request for a cluster shutdown. The `result` of its task is a `ClusterShutdown`. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DurationSchema } from '../text/duration';
 
 export const StartShutdownInputSchema = z.strictObject({

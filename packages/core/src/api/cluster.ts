@@ -1,7 +1,7 @@
 // API schemas for cluster status and membership: removing, promoting and rebuilding members, and transferring
 // leadership.
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { RoleSchema } from '../access/role';
 import { JoinProgressSchema } from '../cluster/join-saga';
 import { LinkSchema } from '../cluster/links';

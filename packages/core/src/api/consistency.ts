@@ -2,7 +2,7 @@
  * Shared API fields for read consistency. A `confirmed` read is linearizable. A `local` read uses only one replica,
  * works without quorum, and reports how stale it may be.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const ConsistencySchema = z
   .enum(['confirmed', 'local'])

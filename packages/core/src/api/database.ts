@@ -1,6 +1,6 @@
 /** API schemas for the etcd database: its size, and the records that use the space. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberIdSchema } from '../cluster/member';
 
 /** The usage of a group of records that share a key prefix. */

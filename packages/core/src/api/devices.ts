@@ -1,5 +1,5 @@
 /** API schemas for named PCI and USB devices, which an administrator maps to the hardware of nodes. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { ProjectNameSchema } from '../resources/names';
 import { DEVICE_SELECTOR_FIELDS, PassthroughTypeSchema, PCI_ADDRESS, USB_PORT } from '../vms/passthrough';

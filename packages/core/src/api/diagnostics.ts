@@ -2,7 +2,7 @@
  * API schemas for inspecting all hosts through any replica: current host stats, metrics history, logs and the debug
  * bundle.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DiskSchema } from '../cluster/disk';
 import { MemberNameSchema } from '../cluster/member';
 import { nodeCall } from '../nodes/link';

@@ -1,6 +1,6 @@
 // API schemas for listing and watching cluster events.
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { EventSchema } from '../events/event';
 
 /** `GET /v1/events`: lists events, newest first. */

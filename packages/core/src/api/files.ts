@@ -2,7 +2,7 @@
  * API schemas for replicated files, such as images and archives, which are copied to every replica. File contents are
  * addressed by their SHA-256, and a file name refers to such contents.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { Sha256Schema } from '../text/checksums';
 
 /** A file name that is safe to use in a URL, in an HTTP header and in the file system. */

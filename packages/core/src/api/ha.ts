@@ -1,5 +1,5 @@
 /** The API schemas for suspending VM high availability (HA). */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 
 /** The holder that all administrators share. Operations such as a network change use their own names. */

@@ -1,5 +1,5 @@
 /** API schemas for the metrics history of VMs, hosts and storage pools. `history-metrics.ts` lists the metrics. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DurationSchema } from '../text/duration';
 import { HISTORY_DAYS, VM_METRICS, type VmMetricId } from './history-metrics';
 

@@ -1,5 +1,5 @@
 /** The API schema for the PCI and USB hardware of a host. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { HostDevicesSchema } from '../hosts/devices';
 
 export const ListHostDevicesOutputSchema = HostDevicesSchema.extend({

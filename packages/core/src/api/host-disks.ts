@@ -1,5 +1,5 @@
 /** The API for the disks of hosts, and for the storage pools that Quorate creates on them or mounts over NFS. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import {
   DiskSelectionsSchema,

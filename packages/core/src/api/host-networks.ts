@@ -1,5 +1,5 @@
 /** The API that changes the networks of hosts. The current state is in each host's report. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { HostNetworkConfigSchema, InterfaceNameSchema } from '../hosts/network/config';
 import { NetworkPlanSchema } from '../hosts/network/plan';
 import { TrialIdSchema } from '../hosts/network/report';

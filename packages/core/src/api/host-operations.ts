@@ -1,5 +1,5 @@
 /** The API of the operations that change one host at a time: maintenance, reboots, updates and upgrades of Quorate. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 import { MemberNameSchema } from '../cluster/member';
 import { HostUpdatesSchema, ReleaseVersionSchema } from '../hosts/updates';

@@ -1,5 +1,5 @@
 /** The API that replaces a dead host with a blank one. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { InterfaceNameSchema } from '../hosts/network/config';
 import { NetworkTakeoverSchema } from '../hosts/network/takeover';
 import { pluralize } from '../text/format';

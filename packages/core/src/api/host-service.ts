@@ -1,5 +1,5 @@
 /** The protocol of the host service, which runs as root on each host and offers only the operations listed here. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { hostCall } from '../hosts/call';
 import { DeviceIdentitySchema, deviceCalls, MAX_HOST_DEVICES } from '../hosts/devices';
 import { DisksReportSchema, diskCalls } from '../hosts/disks';

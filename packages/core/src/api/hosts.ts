@@ -1,5 +1,5 @@
 /** The API of host management. A host is the server of a replica, a node or both, and has their name. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { PackageUpdateSchema } from '../hosts/updates';
 import { HostReportSchema } from './host-service';

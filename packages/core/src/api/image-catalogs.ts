@@ -2,7 +2,7 @@
  * API schemas for image catalogs. A catalog lists the cloud images of one publisher, and says where their files and
  * checksums are. An image is named `CATALOG/VERSION`, such as `debian/13`, and is downloaded on first use.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { ImageDefaultsSchema } from '../vms/image';
 
 export const CATALOG_ARCHITECTURES = ['x86_64', 'aarch64'] as const;

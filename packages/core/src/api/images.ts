@@ -1,6 +1,6 @@
 /** API schemas for images, which are disk templates or ISO files for VMs. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { sizeSchema, toBytes, toSize } from '../resources/size';
 import { Sha256Schema, Sha512Schema } from '../text/checksums';

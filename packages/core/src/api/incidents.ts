@@ -1,5 +1,5 @@
 /** API schemas for incidents (`/v1/incidents`). An incident is one cause with all its effects. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { HealthCheckSchema } from '../health/health-check';
 
 export const CauseSchema = z.object({

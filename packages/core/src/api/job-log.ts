@@ -2,7 +2,7 @@
  * API schemas for the log that a job writes while it runs. The log has a size limit, and the oldest lines are dropped
  * first.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { JobIdSchema } from '../jobs/job-id-schema';
 
 /** The maximum size of the log text that is kept for one job. */

@@ -1,6 +1,6 @@
 /** API schemas for jobs and queues, shared by the daemon, the CLI and the dashboard. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { createNameSchema, RESERVED_KINDS, RESERVED_QUEUES } from '../jobs/job-names';

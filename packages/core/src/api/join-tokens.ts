@@ -1,6 +1,6 @@
 // API schemas for join tokens, which allow a host to join the cluster as a replica or as a node.
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 import { DurationSchema } from '../text/duration';
 import { PageInputSchema } from './access';

@@ -2,7 +2,7 @@
  * API schemas for the key-value store, in which applications keep small shared values, such as the address of a
  * database's primary.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { ConsistencySchema, MaxAgeSchema } from './consistency';
 import { SearchSchema } from './search';
 

@@ -1,5 +1,5 @@
 /** API schemas for load balancers, shared by the daemon, the CLI and the dashboard. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { BackendHealthSchema, LoadBalancerSpecSchema } from '../networks/load-balancer';
 import { defineKind, type ResourceOf } from './resources';
 

@@ -1,5 +1,5 @@
 /** The kinds that a manifest can describe: all resources, and the kinds of settings that are not resources. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type KnownKind, RESOURCE_KINDS } from './resource-kinds';
 
 const listKinds = (scope: KnownKind['scope']) =>

@@ -1,6 +1,6 @@
 /** API schemas for manifests. The schemas of the documents themselves are in `manifests/documents.ts`. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { ComputeNameSchema } from '../vms/vm';
 import { MANIFEST_KINDS, ManifestKindSchema } from './manifest-kinds';

@@ -2,7 +2,7 @@
  * API schemas under `/v1/cluster` for operating individual members: leadership preference, maintenance mode, restart,
  * demotion, and checking whether a replica can be shut down safely.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 import { LeadershipSchema, MemberIdSchema, MemberSchema } from '../cluster/member';
 import { QuorumReportSchema } from '../cluster/reports';

@@ -1,5 +1,5 @@
 /** API schemas for VM networks, shared by the daemon, the CLI and the dashboard. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { NetworkModeSchema, ProbeSchema } from '../networks/network-report';
 import { NetworkRulesSchema } from '../networks/network-rules';
 import { ForwardSchema } from '../vms/forward';

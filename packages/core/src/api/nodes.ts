@@ -2,7 +2,7 @@
  * API schemas for nodes, shared by the daemon, the CLI and the dashboard. New nodes join with a join token of the kind
  * `node` (see `join-tokens.ts`).
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { NetworkModeSchema } from '../networks/network-report';
 import { NodeInfoSchema } from '../nodes/node';

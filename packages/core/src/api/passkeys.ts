@@ -2,7 +2,7 @@
  * API schemas for passkeys (WebAuthn). Binary values are encoded as base64url. Starting a registration or a sign-in
  * returns a ticket, which any replica accepts once within five minutes.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DisplayNameSchema } from '../access/user-name';
 
 const base64url = (maxLength: number) =>

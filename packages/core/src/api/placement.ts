@@ -1,5 +1,5 @@
 /** API schemas for explaining a VM's placement, planning a rebalance and simulating node failures. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { RebalancePlanSchema } from '../placement/placement-reports';
 import { PlannedMigrationSchema } from '../vms/downtime';

@@ -2,7 +2,7 @@
  * API schemas for storage pools, which hold VM disks. A pool's free space and volumes are queried from its nodes for
  * each request.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { PoolDiskIoSchema, PoolFileSystemSchema } from '../nodes/pool-file-system';

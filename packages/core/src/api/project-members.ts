@@ -1,5 +1,5 @@
 /** API schemas for the users, OIDC groups and API tokens that have a role in a project. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { ProjectRoleSchema } from '../access/role';
 import { ProjectNameSchema } from '../resources/names';
 

@@ -1,5 +1,5 @@
 /** API schemas for projects, shared by the daemon, the CLI and the dashboard. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { BudgetStatusSchema, StoredBudgetsSchema } from '../projects/budgets';
 import { ProjectQuotaSchema, ProjectSpecSchema, ProjectUsageSchema } from '../projects/project';
 import { ProjectNameSchema } from '../resources/names';

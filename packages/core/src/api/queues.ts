@@ -1,5 +1,5 @@
 /** API schemas for changing, pausing and draining queues. `QueueSchema` in `jobs.ts` describes the queue itself. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DurationSchema } from '../text/duration';
 import { JobDurationSchema } from '../text/job-duration';
 import { QueueNameSchema, QueueSchema } from './jobs';

@@ -3,7 +3,7 @@
  * its plan showed: the client passes the revision at which the plan was computed, and a record is written only if it
  * has not changed since then.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { SnapshotNameSchema } from './backups';
 import { RecordPathSchema, RecordSourceSchema } from './browse';
 

@@ -1,5 +1,5 @@
 /** API schemas for creating a recovery kit and for checking whether the latest kit is up to date. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { PASSWORD_LENGTH } from '../access/password';
 import { KIT_PROBLEMS, RecoveryKitSchema } from '../cluster-backups/recovery/kit';
 

@@ -2,7 +2,7 @@
  * API schemas for quorum recovery (`/v1/recovery`), which restarts the cluster from one surviving voter after the
  * quorum is permanently lost. Requests are sent to that surviving replica.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberIdSchema, MemberRoleSchema } from '../cluster/member';
 import { RECOVERY_PHASES } from '../cluster-backups/recovery/phases';
 import { SurvivorReportSchema } from '../cluster-backups/recovery/survivor-report';

@@ -2,7 +2,7 @@
  * API schemas for rejoin requests. A replica sends one if it was removed, missed a restore or recovery, or found its
  * data corrupt.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { REJOIN_REASONS } from '../join/rejoin';
 

@@ -2,7 +2,7 @@
  * The shape that all resources share, `{apiVersion, kind, metadata, spec, status}`. Responses, requests and manifests
  * use this shape, so the output of `-o yaml` is a valid manifest. `defineKind` derives the schemas of one kind.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { LabelSelectorSchema } from '../resources/label-selector';
 import {
   ConditionSchema,

@@ -1,5 +1,5 @@
 /** API schemas for restoring the whole cluster from a backup, and for undoing a restore (`/v1/restore`). */
-import { z } from 'zod';
+import * as z from 'zod';
 import { RestoreCountsSchema } from '../cluster-backups/restore/counts';
 import { OperationIdSchema, RestorePhaseSchema } from '../cluster-backups/restore/operation';
 import { ChangeSummarySchema, RestoreChangeSchema, RestoreReviewSchema } from '../cluster-backups/restore/review';

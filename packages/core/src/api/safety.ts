@@ -1,5 +1,5 @@
 /** API schemas for the safety report: what happens if a host fails, and which VMs lack a recent verified backup. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { VmStateSchema } from '../vms/vm';
 import { VmCoverageSchema } from './vm-backup-policies';

@@ -3,7 +3,7 @@
  * tick) creates at most one job in the whole cluster.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { JobDurationSchema } from '../text/job-duration';
 import { JsonSchema } from '../text/json-value';

@@ -1,5 +1,5 @@
 /** The search parameter of list endpoints, and the functions that filter rows by it. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const SearchSchema = z
   .string()

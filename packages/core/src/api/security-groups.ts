@@ -1,5 +1,5 @@
 /** API schemas for security groups, shared by the daemon, the CLI and the dashboard. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { SecurityGroupSpecSchema } from '../networks/security-rules';
 import { defineKind, type ResourceOf } from './resources';
 

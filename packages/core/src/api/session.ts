@@ -4,7 +4,7 @@
  * A session is a record in etcd. The browser authenticates with either an HttpOnly cookie for the origin where the user
  * signed in, or a short-lived access token that the dashboard keeps in memory and that every replica accepts.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { ProjectRolesSchema, RoleSchema } from '../access/role';
 import { DisplayNameSchema, UserNameSchema } from '../access/user-name';
 import { PasskeyAssertionSchema } from './passkeys';

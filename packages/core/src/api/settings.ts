@@ -2,7 +2,7 @@
  * API schemas for the effective configuration of the responding replica, which includes the cluster settings.
  * `cluster-settings.ts` has the schemas for changing those.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const SettingSchema = z.object({
   /** The dotted configuration key, such as etcd.peer_url. */

@@ -2,7 +2,7 @@
  * API schemas for the alternatives to creating a cluster on a new replica: joining a cluster and recovering a site. The
  * setup secret authorizes these requests.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { S3ConfigSchema } from '../config/off-site-schema';
 import { checkBucket } from '../config/rules-off-site';

@@ -1,5 +1,5 @@
 /** API schemas for site recovery, which restores files, images and VMs from the object store after all hosts are lost. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { ComputeNameSchema } from '../vms/vm';

@@ -1,5 +1,5 @@
 /** The API for replicated storage: a Ceph cluster that Quorate runs on the hosts' own disks. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DiskSelectionSchema } from '../hosts/disks';
 import { CheckSchema } from '../plans/check';

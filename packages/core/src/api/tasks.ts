@@ -1,5 +1,5 @@
 /** The API of the task log, which lists long operations, cluster restores, and the jobs and changes of VMs. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * The rows of the exclusion table (`../tasks/exclusion.ts`):

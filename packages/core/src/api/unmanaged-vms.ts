@@ -1,5 +1,5 @@
 /** API schemas for unmanaged VMs: VMs that a node has, but that the cluster does not adopt automatically. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { LabelsSchema } from '../resources/metadata';
 import { ComputeNameSchema, PROCESS_STATES, VmIdSchema } from '../vms/vm';
 import { nodeKind } from './nodes';

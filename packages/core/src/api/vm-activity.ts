@@ -1,5 +1,5 @@
 /** API schemas for a VM's activity, which joins its audit log entries, its jobs and its events. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { JobPhaseSchema } from '../jobs/phase';
 import { FullNameSchema } from '../vms/vm';
 

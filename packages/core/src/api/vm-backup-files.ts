@@ -1,5 +1,5 @@
 /** The API of file restore. `../vm-backups/guest-files.ts` describes paths. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { GuestListingSchema, GuestPageSchema, GuestPathSchema } from '../vm-backups/guest-files';
 import { OneVmBackupSchema } from './vm-backups';
 

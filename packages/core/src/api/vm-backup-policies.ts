@@ -2,7 +2,7 @@
  * API schemas for VM backup policies, which back up the VMs that match a label selector on a schedule. The policy for
  * cluster backups is in `backup-policy.ts`.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { LabelSelectorSchema } from '../resources/label-selector';
 import { FullNameSchema } from '../vms/vm';

@@ -2,7 +2,7 @@
  * API schemas for VM backups. A backup is a point-in-time copy of all of a VM's disks, and can be restored without the
  * original VM or its image.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { JOB_ID_PATTERN, JobIdSchema } from '../jobs/job-id-schema';
 import { ProjectNameSchema } from '../resources/names';

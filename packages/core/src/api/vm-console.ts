@@ -2,7 +2,7 @@
  * API schemas for a VM's serial and VNC consoles, and for TCP tunnels to a VM. An API call returns a ticket, with which
  * the client opens a WebSocket on any replica.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { AppError } from '../errors/app-error';
 import { NamedVmSchema } from './vms';
 

@@ -1,5 +1,5 @@
 /** API schemas for the disks of a VM. A disk is identified by its slot, which never changes. */
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   ComputeNameSchema,
   DiskBusSchema,

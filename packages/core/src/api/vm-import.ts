@@ -1,5 +1,5 @@
 /** API schemas for importing a VM from Proxmox VE, libvirt or an OVA file. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DescriptionSchema, LabelsSchema } from '../resources/metadata';
 import { Sha256Schema } from '../text/checksums';

@@ -1,5 +1,5 @@
 /** API schemas for an instant restore, in which a VM can run while its disks are copied from a backup. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { FullNameSchema, RestoreReportSchema } from '../vms/vm';
 
 export const CopyFirstSchema = z

@@ -1,5 +1,5 @@
 /** API schemas for renaming a VM and for moving a VM to another project. The VM keeps its ID in both cases. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { CheckSchema } from '../plans/check';
 import { ProjectUsageSchema } from '../projects/project';
 import { ProjectNameSchema } from '../resources/names';

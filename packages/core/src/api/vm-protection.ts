@@ -1,5 +1,5 @@
 /** API schemas of the action Protect, which gives VMs shared storage, high availability and backups. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DowntimeConsentSchema, PlannedMigrationSchema } from '../vms/downtime';
 import { ComputeNameSchema, FullNameSchema } from '../vms/vm';
 import { SelectorSchema } from './resources';

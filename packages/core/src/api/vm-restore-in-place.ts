@@ -1,5 +1,5 @@
 /** API schemas for an in-place restore, which replaces the disks of an existing VM with those of one of its backups. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { OneVmBackupSchema } from './vm-backups';
 import { CopyFirstSchema } from './vm-instant-restore';
 import { WarningsSchema } from './warnings';

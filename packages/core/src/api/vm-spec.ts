@@ -1,6 +1,6 @@
 /** The spec of a VM in requests, responses and manifests. Nodes use another form, `VmSpec` in `vms/vm.ts`. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { sizeSchema } from '../resources/size';
 import { UnicastMacSchema } from '../text/mac-address';

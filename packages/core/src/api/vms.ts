@@ -3,7 +3,7 @@
  * spec, which the node then applies. Every other change runs as a job, and the response contains the job's ID.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { DurationSchema } from '../text/duration';

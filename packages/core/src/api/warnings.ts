@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** A problem that did not prevent a request. `code` is stable, and `message` says what to do. */
 const WarningSchema = z.object({ code: z.string(), message: z.string() });

@@ -3,7 +3,7 @@
  * the same fencing as built-in workers. A worker registers with a lease. Its claims stay valid on all replicas as long
  * as it sends heartbeats to any of them.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { createNameSchema } from '../jobs/job-names';
 import { JsonSchema } from '../text/json-value';

@@ -4,7 +4,7 @@
  * daemon, in the client and in the browser.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { canonicalJson } from './canonical-json';
 import { type AuditClass, AuditClassSchema, type AuditEntry } from './entry';
 

@@ -1,6 +1,6 @@
 /** An entry of the audit log, as etcd stores it and the API returns it. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * Each class of entries is a separate hash chain with its own budget, so that one class cannot push out another. `data`

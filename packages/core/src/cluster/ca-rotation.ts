@@ -5,7 +5,7 @@
  * certificate from the new CA, and every replica presents one before any replica stops trusting the old CA. etcd reads
  * its trusted CAs only at startup, so both trust changes require a rolling restart.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { describeNotReady, MemberIdSchema } from './member';
 
 /** The steps of the operation. Until `issue`, a cancellation leads to `roll-back`. */

@@ -1,6 +1,6 @@
 /** The schemas with which replicas report the defragmentation of their etcd members to each other. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** A replica's response to another replica's request to defragment its etcd member. */
 export const DefragmentResultSchema = z.object({

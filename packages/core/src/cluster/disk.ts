@@ -1,5 +1,5 @@
 /** The usage of the disks that a replica needs, and the thresholds at which the disk health checks fail. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * `data` is the disk that etcd and quorated write to. `backups` is the disk of the backup directory, if it is a

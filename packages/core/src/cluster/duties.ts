@@ -5,7 +5,7 @@
  * The whole cluster shares one record, so rules that span members are checked atomically. The record identifies members
  * by name, so the settings survive a rejoin.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { AppError } from '../errors/app-error';
 import type { Leadership, Member } from './member';
 import { votesNeeded } from './quorum';

@@ -2,7 +2,7 @@
  * Decides whether an etcd version can run on the data that another version wrote. The daemon reads the facts from
  * etcd's database, and checks them before it starts or upgrades etcd.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { compareNatural } from '../text/natural-order';
 import { MemberIdSchema } from './member';
 import recommendedEtcd from './recommended-etcd.json' with { type: 'json' };

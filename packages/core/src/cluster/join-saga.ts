@@ -1,6 +1,6 @@
 // The state machine of a join, and the schemas for its preflight checks and progress.
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { CheckSchema } from '../plans/check';
 
 /**

@@ -4,7 +4,7 @@
  * Every voter receives the new key before any voter encrypts with it, so all voters can always decrypt each other's
  * data. Voters keep the old key for older data, mainly snapshots. Secrets stored in etcd are re-encrypted.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberIdSchema } from './member';
 
 const KeyIdSchema = z.string().regex(/^[0-9a-f]{16}$/);

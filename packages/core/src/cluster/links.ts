@@ -2,7 +2,7 @@
  * The state of the Raft links between members, for the cluster status. Each member reports its own connections, and a
  * link combines the reports of its two ends.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberIdSchema } from './member';
 
 /** One member's report of its connection to another member. */

@@ -1,6 +1,6 @@
 // The schemas of a cluster member as the API, the CLI and the dashboard show it.
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { JoinProgressSchema } from './join-saga';
 
 /**

@@ -1,5 +1,5 @@
 /** What a replica reports about the versions of Quorate and etcd on its host. Upgrades are planned from these reports. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 const VersionSchema = z.string().max(64);
 

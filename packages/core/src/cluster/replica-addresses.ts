@@ -2,7 +2,7 @@
  * The messages with which replicas tell each other their current addresses. The messages use the replica listener, so
  * they also work without quorum.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberIdSchema, MemberNameSchema } from './member';
 
 const UrlSchema = z

@@ -1,6 +1,6 @@
 /** The schemas of the quorum report, the previews of membership changes, and failure simulations. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberIdSchema, MemberSchema } from './member';
 
 /**

@@ -8,7 +8,7 @@
  *
  * The `default` profile has etcd's defaults. Measurements never reject it, so that a replica can always start.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The heartbeat interval and election timeout of etcd. */
 export const TimersSchema = z.object({

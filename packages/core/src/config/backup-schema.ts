@@ -3,7 +3,7 @@
  * backup policy in etcd, but a replica's own configuration takes precedence.
  * docs/reference/config.md is generated from the `describe()` texts.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { TimeZoneSchema } from '../schedules/time-zone';
 import { DurationSchema } from '../text/duration';
 import { PingUrlSchema, S3ConfigSchema } from './off-site-schema';

@@ -2,7 +2,7 @@
  * Lists the configuration keys that can be stored in the cluster, and defines the stored record. Keys that name a file
  * or a program are never listed, because the API must not read or run anything on a host.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The cluster settings, in the sections in which the dashboard edits them. */
 export const SETTING_SECTIONS = [

@@ -1,6 +1,6 @@
 // The schema of the `etcd` section of the configuration. Its cross-key rules are in `rules-etcd.ts`.
 // docs/reference/config.md is generated from the `describe()` texts.
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { DurationSchema } from '../text/duration';
 

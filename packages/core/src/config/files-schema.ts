@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The `files` section of the configuration, which applies to replicated files. */
 export const FilesConfigSchema = z

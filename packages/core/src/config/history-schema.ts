@@ -1,5 +1,5 @@
 /** The `history` section of the configuration. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const HistoryConfigSchema = z.strictObject({
   enabled: z

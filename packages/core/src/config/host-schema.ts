@@ -1,5 +1,5 @@
 /** The configuration keys for the management of the host's operating system. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The directories of `quorate-host.service`. The run directory contains the socket, and a reboot empties it. */
 export const HOST_SERVICE_DIRS = { state: '/var/lib/quorate-host', run: '/run/quorate-host' } as const;

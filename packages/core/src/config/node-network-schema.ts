@@ -1,5 +1,5 @@
 /** The configuration keys for a node's overlay networks. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { TRANSFER_KEYS } from './transfer-schema';
 
 /** The directories of `quorate-network.service`. The run directory contains the socket, and a reboot empties it. */

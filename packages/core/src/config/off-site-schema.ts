@@ -2,7 +2,7 @@
  * The schemas of `workers.backup.s3` (off-site copies of cluster backups) and `workers.backup.ping_url`.
  * docs/reference/config.md is generated from the `describe()` texts.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const S3ConfigSchema = z.strictObject({
   endpoint: z

@@ -2,7 +2,7 @@
  * The schema of `access.oidc`, which configures single sign-on with OpenID Connect. docs/reference/config.md is
  * generated from the `describe()` texts.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { RoleSchema } from '../access/role';
 import { DisplayNameSchema } from '../access/user-name';
 

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Address, isLoopbackHost, isWildcardHost, parseAddress, parsePlainUrl, splitList } from '../text/address';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';

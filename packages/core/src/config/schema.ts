@@ -3,7 +3,7 @@
  * that involve several keys are in `rules.ts`. docs/reference/config.md is generated from the `describe()` texts.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { ROTATE_EVERY_MS } from '../cluster/certificate-lifetime';
 import { REJOIN_POLICIES } from '../join/rejoin';
 import { DurationSchema } from '../text/duration';

@@ -1,5 +1,5 @@
 /** The configuration keys for transfers between nodes. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The keys in the section `node`. */
 export const TRANSFER_KEYS = {

@@ -1,5 +1,5 @@
 /** The schema and validation rules of `virtual_ip`, the address that fails over between replicas. */
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   canonicalAddress,
   isLoopbackHost,

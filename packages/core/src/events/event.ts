@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** All types of cluster events. A type consists of a category and what happened, in the past tense. */
 export const EVENT_TYPES = [

@@ -1,6 +1,6 @@
 // The schema of a failing health check, as the API reports it. The files in `checks/` declare the checks.
 
-import { z } from 'zod';
+import * as z from 'zod';
 import type { HealthCheckCode } from './catalog';
 
 /** Accepts any code, because a stored record or a replica of another version can name a check that this one lacks. */

@@ -3,7 +3,7 @@
  * because the cached cluster status can be a second old.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Member, MemberIdSchema } from '../cluster/member';
 import { type LinkPair, reportPartitionedQuorum } from '../cluster/partitions';
 import { toQuorumMember } from '../cluster/quorum';

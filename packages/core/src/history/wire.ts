@@ -1,5 +1,5 @@
 /** The messages with which replicas collect metrics from nodes and from each other, and fill gaps in their history. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { nodeCall } from '../nodes/link';
 
 /** How many finished minutes a host keeps in memory for replicas that could not collect them in time. */

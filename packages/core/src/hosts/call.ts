@@ -1,5 +1,5 @@
 /** Declares the operations of the host service. Each topic lists its operations in a file next to this one. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** `timeoutMs` limits the whole call. Work that takes longer runs in a systemd unit, and callers poll for its result. */
 export type HostCall<Input extends z.ZodType = z.ZodType, Output extends z.ZodType = z.ZodType> = {

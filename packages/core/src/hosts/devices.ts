@@ -1,5 +1,5 @@
 /** The host service's operations on PCI and USB devices, and the rules that match a selector to those devices. */
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   type DeviceSelector,
   DeviceSelectorSchema,

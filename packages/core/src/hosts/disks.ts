@@ -2,7 +2,7 @@
  * The host service's operations on disks, mirrors and NFS mounts. See packages/host/src/service/disks/DESIGN.md for the
  * rules that protect data.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { ComputeNameSchema } from '../vms/vm';
 import { HostTextSchema, hostCall } from './call';
 import { RESERVED_FIELD } from './devices';

@@ -1,5 +1,5 @@
 /** The state and the plan of a cluster shutdown, which stops all guests and then powers off all hosts. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The most VMs that a shutdown names in one list. */
 export const MAX_LISTED_VMS = 100;

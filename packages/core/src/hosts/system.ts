@@ -1,5 +1,5 @@
 /** The operating system of a host, and the operation that reboots it or powers it off. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { HostTextSchema, hostCall } from './call';
 
 export const MAX_FAILED_UNITS = 32;

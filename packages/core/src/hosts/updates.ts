@@ -1,5 +1,5 @@
 /** The pending updates of a host's operating system, and the operations that install them. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { compareNatural } from '../text/natural-order';
 import { HostTextSchema, hostCall } from './call';
 

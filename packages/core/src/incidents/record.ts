@@ -2,7 +2,7 @@
  * The stored record of an incident, and the steps that change it. A step applies to only one state of the record, so
  * several replicas can write the same step, or write it late, and it takes effect once.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Incident, type IncidentDetails, IncidentSchema, NextStepSchema } from '../api/incidents';
 import type { EventType } from '../events/event';
 import { formatList } from '../health/format-list';

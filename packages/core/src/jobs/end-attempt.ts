@@ -2,7 +2,7 @@
  * Computes a job's next phase and record when an attempt ends. The functions are pure, and the job store writes the
  * result in one transaction.
  */
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { hasCommitPoint } from './commit-points';
 import { type JobFailure, toStoredFailure } from './job-failure';
 import { type AttemptRecord, changeJob, type JobRecord } from './job-record';

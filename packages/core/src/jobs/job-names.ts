@@ -1,5 +1,5 @@
 /** The rules for the names of job kinds, queues and external workers. Names are case-sensitive and never normalized. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { BUILT_IN_KINDS, FAILOVER_QUEUE, SYSTEM_QUEUES } from './built-in-kinds';
 
 const MAX_NAME_LENGTH = 128;

@@ -4,7 +4,7 @@
  * Jobs that are enqueued together share one record, called a page, in which each job has a numbered slot. Other jobs
  * have a `JobRecord` of their own. The record of a finished job additionally holds its outcome.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { JsonSchema } from '../text/json-value';
 import { copyUnknownFields } from '../versions/unknown-fields';
 import { MAX_JOBS_PER_PAGE, SlotsSchema } from './slots';

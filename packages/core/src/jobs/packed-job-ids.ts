@@ -1,5 +1,5 @@
 /** Stores a list of job IDs compactly. Jobs that were enqueued together differ only in their slot. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { getJobSlot, getPageName, idInPage } from './job-id';
 import { MAX_JOBS_PER_PAGE } from './slots';
 

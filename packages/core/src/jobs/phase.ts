@@ -2,7 +2,7 @@
  * The job state machine. The job store, the API, the CLI and the dashboard all use this table to decide which
  * transitions are allowed.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * The phases of a job:

@@ -1,6 +1,6 @@
 // The retry policy of jobs: exponential backoff with jitter.
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { JobDurationSchema } from '../text/job-duration';
 
 /** By default, a job has 25 attempts, with delays of 1 s, 2 s, 4 s and so on, up to 5 minutes. */

@@ -2,7 +2,7 @@
  * Decides what the final state of a job raises. The transaction that ends a job also stores a `SettledJob`, from which
  * the event and the health checks derive. See "Reporting outcomes" in the DESIGN.md of the daemon's jobs module.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { NewEvent, QuorateEvent } from '../events/event';
 import { builtInRule } from './built-in-kinds';
 import { getJobProject } from './job-access';

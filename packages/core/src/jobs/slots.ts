@@ -2,7 +2,7 @@
  * Represents a set of slots compactly, as ascending half-open ranges `[from, to)`. A slot is the index of a job within
  * a page, which is an etcd record that holds jobs that were enqueued together.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const MAX_JOBS_PER_PAGE = 250;
 

@@ -6,7 +6,7 @@
  * An invitation is as secret as its token, because anyone who has it can join as often as the token allows.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { AppError } from '../errors/app-error';
 import { describeIssue } from '../text/validation';

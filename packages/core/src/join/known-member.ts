@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberRoleSchema } from '../cluster/member';
 
 /** The stable fields of a member, without its live status. Replicas send this to learners and cache it on disk. */

@@ -3,7 +3,7 @@
  * the cluster was recovered or restored without it, or if its data is corrupt. It rejoins as a learner with an empty
  * database.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 
 /**

@@ -13,7 +13,7 @@
  * - `POST /v1/replica/ca-key` returns the CA key. Only voters may call it.
  * - `POST /v1/replica/hand-over` asks the leader to transfer leadership. Only voters may call it.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DefragmentResultSchema, ReclaimStatusSchema } from '../cluster/defragmentation';
 import { DiskSchema } from '../cluster/disk';
 import { EtcdDataSchema } from '../cluster/etcd-change';

@@ -2,7 +2,7 @@
  * The schemas of manifest documents. A parsed document must be a valid document again, so these schemas may fill in
  * defaults but must not change the type of a value.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { ACME_CERTIFICATE_NAME, AcmeSettingsSchema } from '../api/acme';
 import { PutChannelInputSchema } from '../api/alerts';
 import { CreateSshKeyInputSchema } from '../api/cloud-init';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { MANIFEST_KINDS } from '../api/manifest-kinds';
 import { DOCUMENT_SCHEMAS } from './documents';
 

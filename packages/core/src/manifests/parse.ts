@@ -1,6 +1,6 @@
 // Converts manifest files to the JSON documents that the API takes. The replica validates their contents.
 
-import { z } from 'zod';
+import * as z from 'zod';
 import type { FieldPath, ManifestProblem } from '../api/manifests';
 import { AppError } from '../errors/app-error';
 import { readYamlDocuments, SecretReference } from './read-yaml';

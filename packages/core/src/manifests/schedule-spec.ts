@@ -1,5 +1,5 @@
 /** The spec of a schedule in a manifest. Unlike in a parsed request, its durations stay text. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { PutScheduleInputSchema, ScheduledJobSchema, ScheduleTimingSchema } from '../api/schedules';
 import { formatDuration } from '../text/duration';
 import { parseJobDurationMs } from '../text/job-duration';

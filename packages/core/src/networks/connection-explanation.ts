@@ -1,6 +1,6 @@
 /** The input and the result of `quorate network explain`. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { FullNameSchema } from '../vms/vm';
 
 /** The `from` value for connections that a node opens for a load balancer, a port forward or a tunnel. */

@@ -1,5 +1,5 @@
 /** The spec of a load balancer, and the resolution of its label selector to backends. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { compileSelector, isSatisfiable, LabelSelectorSchema } from '../resources/label-selector';
 import type { Metadata } from '../resources/metadata';
 import { FullNameSchema, type VmNic, type VmSpec } from '../vms/vm';

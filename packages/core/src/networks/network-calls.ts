@@ -1,5 +1,5 @@
 /** The calls that a replica makes to a node's agent about networks. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { agentRequest, nodeCall } from '../nodes/link';
 import { ForwardSchema } from '../vms/forward';
 import { BalancerReportSchema } from './load-balancer';

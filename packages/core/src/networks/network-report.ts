@@ -2,7 +2,7 @@
  * What a node reports about its networks. Replicas request the report periodically and keep it in memory. Only the
  * node's identity is stored in etcd.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { NetworkIdSchema, PeerSchema } from './network-state';
 
 /** Long texts and lists are truncated, because rejecting the report would hide the problem that it describes. */

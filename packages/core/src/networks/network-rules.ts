@@ -2,7 +2,7 @@
  * Defines which destinations the guests of an overlay network may reach. Replicas send the cluster's protected endpoints and
  * the administrator's rules to each node, whose network service compiles them into a filter.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DEFAULT_PROJECT } from '../resources/metadata';
 import { cidrContains, toHostCidr } from '../text/ip-ranges';
 import { CLOUD_METADATA_ADDRESSES } from './cloud-metadata';

@@ -6,7 +6,7 @@
  * The state of each network is a set of small entries, and is sent separately from all other networks.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { ProjectNameSchema } from '../resources/names';
 import { ForwardSchema } from '../vms/forward';
 import { FullNameSchema, MAX_NICS, MtuSchema, type NetworkConfig, SearchDomainSchema, VmIdSchema } from '../vms/vm';

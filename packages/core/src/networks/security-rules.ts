@@ -1,5 +1,5 @@
 /** The spec of a security group, and the one-line syntax in which the CLI and the dashboard show its rules. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { AppError } from '../errors/app-error';
 import { LabelSelectorSchema } from '../resources/label-selector';
 import { inAnyCase } from '../text/any-case';

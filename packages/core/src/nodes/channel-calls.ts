@@ -2,7 +2,7 @@
  * The protocol with which a replica creates a channel between two nodes. A channel lets one node, the client, open one
  * kind of stream on another node, the server. See apps/agent/src/channels/DESIGN.md.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { nodeCall, nodeStream } from './link';
 
 export const ChannelIdSchema = z.string().regex(/^[0-9a-f]{16}$/);

@@ -3,7 +3,7 @@
  * Over each link, the replica makes calls and opens streams, and the agent sends requests (kind `request`) to any
  * replica that responds. Both sides validate what they receive against the declared schemas.
  */
-import type { z } from 'zod';
+import type * as z from 'zod';
 
 type Message<Kind extends string, Input extends z.ZodType, Output extends z.ZodType> = {
   readonly kind: Kind;

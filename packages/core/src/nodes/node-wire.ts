@@ -2,7 +2,7 @@
  * The protocol with which a host joins the cluster as a node, and the messages that its agent and the replicas exchange
  * about the node itself.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { agentRequest, nodeCall } from './link';
 import { LinkFaultSchema, NodeFactsSchema } from './node';

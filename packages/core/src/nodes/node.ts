@@ -1,7 +1,7 @@
 /**
  * The schemas of a node, which is a host that runs VMs: the facts that its agent reports, and its state in the cluster.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { LABEL_FIELDS } from '../resources/metadata';
 import { DiskIoFailureSchema } from './pool-file-system';
 

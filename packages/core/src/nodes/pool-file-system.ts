@@ -2,7 +2,7 @@
  * Describes how a node has mounted a directory pool, and decides whether that mount is safe for VM disks and for high
  * availability. Nodes and replicas apply the same rules. See nfs(5) for the mount options.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { AppError } from '../errors/app-error';
 
 export const PoolFileSystemSchema = z.object({

@@ -1,6 +1,6 @@
 /** The schemas of a rebalance plan and of the outcome of a simulated node failure. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const RebalancePlanSchema = z.object({
   /** The migrations do not depend on each other, so they can run in any order. */

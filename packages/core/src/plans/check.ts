@@ -2,7 +2,7 @@
  * The result of one check of a plan, such as the plan of a join, a restore or a change of replicated storage. The
  * command-line tools print checks with `formatChecks`, and the dashboard shows them with `CheckList`.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const CheckSchema = z.object({
   id: z.string().describe('What was checked, such as `clock`. Several checks of a plan can have the same ID.'),

@@ -3,7 +3,7 @@
  * has a default. The project's spec and status, the CLI, the dashboard and the metrics derive from this table, and
  * `docs/guides/projects.md` must list every entry.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { AppError } from '../errors/app-error';
 import { DEFAULT_PROJECT } from '../resources/metadata';
 import { sizeSchema, toBytes } from '../resources/size';

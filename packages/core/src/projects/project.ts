@@ -1,6 +1,6 @@
 /** The spec of a project, which limits what the project may use, and the usage that counts toward its quota. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { sizeSchema, toBytes } from '../resources/size';
 import { LOCAL_POOL } from '../storage/pool-types';
 import { ComputeNameSchema } from '../vms/vm';

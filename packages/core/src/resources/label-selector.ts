@@ -2,7 +2,7 @@
  * Parses and evaluates label selectors such as `app=web,tier!=db,zone in (a,b),!canary`. The syntax and meaning follow
  * Kubernetes: https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#label-selectors
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { LabelKeySchema, type Labels, LabelValueSchema } from './metadata';
 
 /** One term of a selector. `values` is null if the term only tests whether the key exists. */

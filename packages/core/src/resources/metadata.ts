@@ -1,5 +1,5 @@
 /** The parts that all resources share: `metadata`, and the conditions in their `status`. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The project that always exists. A resource belongs to it unless the user selects another project. */
 export const DEFAULT_PROJECT = 'default';

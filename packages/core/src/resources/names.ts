@@ -6,7 +6,7 @@
  * The local name of an image can contain dots, so the full name of an image is `NAME@PROJECT`. The functions below
  * therefore accept the kind of the resource, which can be omitted for VMs, networks and the other kinds in projects.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { DEFAULT_PROJECT } from './metadata';
 
 /** The HTTP header that selects the project of a request. */

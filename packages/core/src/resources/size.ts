@@ -1,5 +1,5 @@
 /** Sizes in the specs of resources, such as `512MiB`. A parsed size is in its canonical form, so equal sizes have equal text. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 const SIZE = /^(\d{1,15}(?:\.\d{1,3})?) ?(?:B|([KMGTkmgt])(?:i[Bb]?)?)$/;

@@ -2,7 +2,7 @@
  * The host service's operations on the Ceph cluster that Quorate runs. See
  * apps/daemon/src/modules/storage/replicated/DESIGN.md for the order in which the replicas call them.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { HostTextSchema, hostCall } from '../hosts/call';
 import { RESERVED_FIELD } from '../hosts/devices';

@@ -1,5 +1,5 @@
 /** The stream with which a replica has a node import an image into a storage pool. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { nodeStream } from '../nodes/link';
 import { Sha256Schema, Sha512Schema } from '../text/checksums';
 import { type ImageFormat, ImageFormatSchema, ImageNameSchema, SourceFormatSchema } from '../vms/image';

@@ -3,7 +3,7 @@
  * throws `POOL_UNUSABLE` if the pool is not available.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { ChannelIdSchema } from '../nodes/channel-calls';
 import { nodeCall, nodeStream } from '../nodes/link';
 import { PoolDiskIoSchema, PoolFileSystemSchema } from '../nodes/pool-file-system';

@@ -2,7 +2,7 @@
  * Declares each type of storage pool. Code outside a driver reads a capability here instead of comparing the type. See
  * "Add a storage driver" in CONTRIBUTING.md.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { PoolLocation } from '../vms/vm';
 import { RbdPathSchema } from './rbd';
 

@@ -1,5 +1,5 @@
 /** The settings with which a node connects to a Ceph cluster, and the messages that carry them. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { agentRequest, nodeCall } from '../nodes/link';
 import { ComputeNameSchema, PoolLocationSchema } from '../vms/vm';
 

@@ -1,5 +1,5 @@
 /** The status of the replicated storage, and the parts of a plan for new disks. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const CephReleaseSchema = z.object({
   version: z.string().describe('Such as "18.2.7". If the hosts differ, this is the oldest version.'),

@@ -5,7 +5,7 @@
  * from another cluster's data begins a new lineage, and is suspended until an administrator confirms that it replaces
  * the original. A cluster that was never restored or recovered has no record and is the original.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * The reasons for a suspension. `restored`: the data came from a snapshot. `cloned`: another cluster with the same

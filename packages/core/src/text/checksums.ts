@@ -1,6 +1,6 @@
 /** The schemas of checksums in hexadecimal form. Some tools print uppercase digits, which are converted to lowercase. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const Sha256Schema = z
   .string()

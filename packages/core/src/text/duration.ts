@@ -1,6 +1,6 @@
 // Parses and formats the durations that the configuration and the API use, such as "30s" or "6h".
 
-import { z } from 'zod';
+import * as z from 'zod';
 
 const UNIT_MS = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
 const DURATION = /^(\d{1,9})(ms|s|m|h|d)$/;

@@ -2,7 +2,7 @@
  * Parses the durations of jobs and schedules. They accept more spellings than `duration.ts`, because applications that
  * come from other job queues already use those spellings.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;

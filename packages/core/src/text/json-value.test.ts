@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { JsonSchema } from './json-value';
 
 it('accepts the same values as z.json()', () => {

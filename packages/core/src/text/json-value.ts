@@ -2,7 +2,7 @@
  * A schema for any JSON value. It replaces `z.json()`, which copies the value and prevents any schema that contains it
  * from being compiled.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export type Json = z.core.util.JSONType;
 

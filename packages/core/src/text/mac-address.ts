@@ -1,5 +1,5 @@
 /** MAC addresses as other tools print them. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** Linux uses colons, Windows uses hyphens, Cisco uses dots, and Hyper-V and VirtualBox use no separators. */
 const MAC_FORMS =

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { describeIssue } from './validation';
 
 const describe = (schema: z.ZodType, value: unknown): string[] =>

@@ -4,7 +4,7 @@
  * Importing this module makes them the default for every zod schema in the process. A message that a schema sets itself
  * takes precedence. Messages never repeat the rejected value, because it may be a secret.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { pluralize } from './format';
 
 const TYPES: Readonly<Record<string, string>> = {

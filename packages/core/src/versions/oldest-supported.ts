@@ -1,5 +1,5 @@
 /** Rejects the data directories, backups, peers and packages of Quorate versions that are too old. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { AppError } from '../errors/app-error';
 import { compareNatural } from '../text/natural-order';
 

@@ -5,7 +5,7 @@
  * record under a symbol, at every depth. Object spread copies the symbol, but JSON, schemas and API responses ignore
  * it. When the record is written, the fields are merged back in.
  */
-import type { z } from 'zod';
+import type * as z from 'zod';
 
 const UNKNOWN = Symbol('fields of another version');
 

@@ -4,7 +4,7 @@
  * `repository-calls.ts` lists.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { nodeCall } from '../nodes/link';
 import { MAX_DISKS, SlottedDiskSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from '../vms/vm';
 import { VM_SETTING_FIELDS } from '../vms/vm-settings';

@@ -2,7 +2,7 @@
  * The messages with which a replica reads the files in a VM backup through a node. Except for `session`, they throw
  * `FILE_RESTORE_ENDED`, `NOT_FOUND`, `FILE_SYSTEM_UNREADABLE`, `VOLUME_ENCRYPTED` and the errors of the repository.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { nodeCall, nodeStream } from '../nodes/link';
 import { MAX_DISKS } from '../vms/vm';
 import { BackupFileSchema } from './backup-calls';

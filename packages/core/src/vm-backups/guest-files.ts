@@ -3,7 +3,7 @@
  * `/disk0p1/etc/hosts`, and `/` lists the file systems. A guest's file names are arbitrary bytes. In names and paths,
  * `\xNN` therefore stands for a byte that is not printable UTF-8, and for a backslash.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const MAX_GUEST_FILE_SYSTEMS = 256;
 export const MAX_GUEST_FILES_PER_PAGE = 200;

@@ -2,7 +2,7 @@
  * The calls that copy a base image between a node and the object store. A trusted host connects the node to one object,
  * so the node never gets the bucket's key. The inputs contain secrets.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { ChannelIdSchema } from '../nodes/channel-calls';
 import { nodeCall, nodeStream } from '../nodes/link';
 import { Sha256Schema } from '../text/checksums';

@@ -7,7 +7,7 @@
  * `REPOSITORY_CORRUPT`. Calls that run restic throw `RESTIC_MISSING` or `RESTIC_FAILED`.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { LockSettingsSchema } from '../cluster-backups/snapshots/object-lock';
 import { type AppError, isAppError } from '../errors/app-error';
 import { ChannelIdSchema } from '../nodes/channel-calls';

@@ -4,7 +4,7 @@
  * Any other entry is a *routed range*: the sources of the packets that a router VM forwards. All functions are pure.
  */
 import ipaddr from 'ipaddr.js';
-import { z } from 'zod';
+import * as z from 'zod';
 import { AppError } from '../errors/app-error';
 import { isNetworkCidr } from '../text/ip-ranges';
 

@@ -1,7 +1,7 @@
 /**
  * The protocol with which Ceph confirms that a host may run its HA VMs. See apps/daemon/src/modules/vms/ha/DESIGN.md.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { nodeCall } from '../nodes/link';
 import { PoolLocationSchema } from './vm';
 

@@ -3,7 +3,7 @@
  * to run a high-availability VM. Agents use this file to renew claims, and replicas use it to decide when
  * to restart a VM that has no claim.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { agentRequest, nodeCall } from '../nodes/link';
 import { ArbiterSchema, CONFIRM_EVERY_MS, CONFIRMATION_MS } from './arbiter';
 import { hasTaskTrait } from './task-kinds';

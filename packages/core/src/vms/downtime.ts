@@ -2,7 +2,7 @@
  * How a migration, a drain or a rebalance treats a VM, and which of those methods need the user's consent. See
  * docs/guides/vm-migration.md.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { AppError } from '../errors/app-error';
 
 /** The methods that interrupt a guest, from the mildest to the most severe. */

@@ -1,5 +1,5 @@
 /** The volumes that hold a VM's UEFI variables and TPM state, and the node calls that create them. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { nodeCall } from '../nodes/link';
 import { getVolumePrefix, MAX_DISKS, VmIdSchema, type VmSpec, VmSpecSchema, type Volume } from './vm';
 import { getVmSettings } from './vm-settings';

@@ -1,5 +1,5 @@
 /** The schema of a port forward, and the text form that the CLI and the dashboard share. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { inAnyCase } from '../text/any-case';
 
 const PortSchema = z.number().int().min(1).max(65_535);

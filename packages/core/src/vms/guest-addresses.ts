@@ -1,5 +1,5 @@
 /** The IP addresses that a VM's guest agent reports. The guest is untrusted, so they are used only for display. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const MAX_GUEST_ADDRESSES_PER_NIC = 8;
 export const GuestAddressSchema = z.union([z.ipv4(), z.ipv6()]);

@@ -2,7 +2,7 @@
  * The protocol with which a node disarms and re-arms its self-fencing while HA is suspended. The invariants are in
  * apps/daemon/src/modules/vms/ha-suspension/DESIGN.md.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { agentRequest, nodeCall } from '../nodes/link';
 import { MAX_CLAIMS_PER_RENEWAL, ProcessRefSchema } from './claims';

@@ -1,6 +1,6 @@
 /** The names, formats and default VM settings of images, which the API and the calls to nodes share. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { PROJECT_PATTERN } from '../resources/names';
 
 /** The name of an image: `NAME` or `NAME@PROJECT`. */

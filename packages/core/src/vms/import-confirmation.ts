@@ -1,5 +1,5 @@
 /** The rule that an imported VM does not start until a user has confirmed that its source is off. Pure. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { AppError } from '../errors/app-error';
 
 /** The state of an imported VM. The VM cannot start while `isSourceOff` is false. */

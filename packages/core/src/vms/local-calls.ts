@@ -1,5 +1,5 @@
 /** The calls with which root manages the VMs of one host through its agent, without a replica and without quorum. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { nodeCall } from '../nodes/link';
 import { VmIdSchema, VmStatusSchema } from './vm';
 

@@ -4,7 +4,7 @@
  * outcome. A single write to the VM's record decides the outcome.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { ChannelIdSchema, TransferAddressSchema, TransferKeySchema } from '../nodes/channel-calls';
 import { agentRequest, nodeCall, nodeStream } from '../nodes/link';
 import { DowntimeSchema } from './downtime';

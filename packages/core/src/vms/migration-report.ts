@@ -1,5 +1,5 @@
 /** The measurements of a VM's last successful migration, which the API, the CLI and the dashboard show. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { formatElapsed } from '../text/format';
 
 export const MigrationReportSchema = z.object({

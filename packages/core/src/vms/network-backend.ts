@@ -1,5 +1,5 @@
 /** How a QEMU process is connected to overlay networks, and which saved or migrated memory the process can load. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * - `overlay`: TAP devices in the node's overlay networks.

@@ -1,5 +1,5 @@
 /** The queues of a virtio NIC, and whether the host's kernel processes them with vhost-net. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** Each queue pair needs a kernel thread and two interrupts, and few guests gain from more. */
 const MAX_QUEUES = 8;

@@ -1,5 +1,5 @@
 /** The schemas that identify a host's PCI or USB device, and a device that is passed through to a VM. */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** Each PCI device takes one spare root port of the VM. All USB devices share one more port. */
 export const MAX_VM_DEVICES_PER_TYPE = 4;

@@ -1,5 +1,5 @@
 /** The placement rules in a VM's spec: node selectors and anti-affinity, each required or preferred. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { compileSelector, isSatisfiable, LabelSelectorSchema } from '../resources/label-selector';
 import type { Labels } from '../resources/metadata';
 

@@ -1,5 +1,5 @@
 /** The calls that write cloud-init seeds. A seed is a small volume from which cloud-init configures the guest. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { nodeCall } from '../nodes/link';
 import { VmSpecSchema, VmStatusSchema } from './vm';
 import { SpecInputSchema } from './vm-calls';

@@ -2,7 +2,7 @@
  * The signed copy of a VM's record that the VM's node stores. The node cannot verify or change the copy. It returns the
  * copy to a cluster that has lost the record. See "Signed records" in the DESIGN.md of the daemon's VM service.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 const Sha256Schema = z.string().regex(/^[0-9a-f]{64}$/);
 const MAX_CONTENT_LENGTH = 512 * 1_024;

@@ -2,7 +2,7 @@
  * The calls, streams and requests between replicas and a node's agent about the node's VMs. Every call is idempotent:
  * it succeeds if its work is already done.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { agentRequest, nodeCall, nodeStream } from '../nodes/link';
 import { SignedVmSchema } from './signed-vm';
 import {

@@ -1,5 +1,5 @@
 /** The calls with which replicas have a node receive the content of an imported VM. `jobId` identifies the import. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { nodeCall, nodeStream } from '../nodes/link';
 import { FirmwareVolumeKindSchema } from './firmware';
 import { SourceFormatSchema } from './image';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * One sample of a VM's metrics. `memoryBytes` is the host memory that the process uses, and `guestMemoryBytes` is what

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { UpdateVmInputSchema, vmKind } from '../api/vms';
 import { VmSpecSchema } from './vm';
 import {

@@ -2,7 +2,7 @@
  * The table of a VM's simple settings. An entry here becomes a field of the VM's spec and of the API, an option of
  * `quorate vm create` and `quorate vm set`, and a field of the dashboard's forms. Clones and backups keep its value.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 export type VmSetting<Schema extends z.ZodType = z.ZodType> = {
   /** An integer, boolean, enum, bounded string, or a list of enum values. */

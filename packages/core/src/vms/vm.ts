@@ -2,7 +2,7 @@
  * The schemas of a VM: its spec, which both the cluster and its node store, and the states of its QEMU process.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { getLocalName, isFullNameIn, PROJECT_PATTERN, ProjectNameSchema } from '../resources/names';
 import { AllowedAddressesSchema } from './allowed-addresses';
 import { ForwardSchema } from './forward';

@@ -4,7 +4,7 @@
  */
 
 import { silentLogger } from '@quorate/kit/logger';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { EtcdFlags } from '../api';
 import { startEtcdProcess } from '../process';
 

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { formatBytes } from '@quorate/core/text/format';
 import { pathExists } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   type BlockDisk,
   describeContents,

@@ -15,7 +15,7 @@ import { requireValidNetwork } from '@quorate/core/hosts/network/validate';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { describeIssue } from '@quorate/core/text/validation';
 import { findKeyProblem, splitKeyLines } from '@quorate/core/vms/authorized-keys';
-import { z } from 'zod';
+import * as z from 'zod';
 import { findSystemDiskProblem, type TargetDisk } from './disks';
 
 export const LAN_BRIDGE = 'br0';

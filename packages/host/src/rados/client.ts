@@ -5,7 +5,7 @@
 
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { execLines } from '@quorate/kit/exec-lines';
-import { z } from 'zod';
+import * as z from 'zod';
 import { PYTHON, RADOS_SCRIPT } from './script';
 
 /** `name` is that of an object or an image. Versions are decimal strings. */

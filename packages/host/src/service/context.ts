@@ -4,7 +4,7 @@ import type { HOST_CALLS, HostCallName, HostCallOutput } from '@quorate/core/api
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ExecOptions } from '@quorate/kit/exec';
 import type { Logger } from '@quorate/kit/logger';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { CommandRunner } from '../systemd';
 
 export type HostContext = {

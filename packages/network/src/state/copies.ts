@@ -14,7 +14,7 @@ import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { Logger } from '@quorate/kit/logger';
 import { shareNextRun } from '@quorate/kit/mutex';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createStateCopy, type StateCopy } from './copy';
 
 /** `save` never rejects, because a full disk must not keep a rule from being enforced. */

@@ -5,7 +5,7 @@
  * differs from that snapshot. No bitmap is ever cleared, disabled or stored in a disk file. A bitmap disappears with
  * its process or block node, unless a live migration or `exportBitmaps` has copied it.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { closeNode } from '../live-storage';
 import type { Qmp } from '../qmp';
 

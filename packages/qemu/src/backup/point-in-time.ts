@@ -14,7 +14,7 @@
 import { dirname } from 'node:path';
 import { withTimeout } from '@quorate/kit/abort';
 import { stat, truncate } from '@quorate/kit/isolated-fs';
-import { z } from 'zod';
+import * as z from 'zod';
 import { withoutBackupPrefix } from '../arguments';
 import { allowGuestWrites, readMount } from '../disk-access';
 import type { DiskTool } from '../disk-tool';

@@ -6,7 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { raceAbort } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
-import { z } from 'zod';
+import * as z from 'zod';
 import { diskNode, FILES, restoreSourceNode } from '../arguments';
 import { toToolError } from '../disk-tool';
 import { toDiskError } from '../disks';

@@ -5,7 +5,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** A file in a later directory replaces the file with the same name in an earlier one. */
 const DESCRIPTOR_DIRS = ['/usr/share/qemu/firmware', '/etc/qemu/firmware'];

@@ -1,7 +1,7 @@
 /** The QEMU arguments for the UEFI firmware and the TPM, and the QMP commands for the variable store. */
 import { FIRMWARE_VARS_SLOT } from '@quorate/core/vms/firmware';
 import type { GuestArchitecture } from '@quorate/core/vms/vm-settings';
-import { z } from 'zod';
+import * as z from 'zod';
 import { diskNode } from '../arguments';
 import type { BlockOptions } from '../block-drivers/block-driver';
 import { toDiskError } from '../disks';

@@ -1,7 +1,7 @@
 /** The content of a VM's `tpmState` volume: the TPM's permanent state, now and in each of the VM's snapshots. */
 import { basename } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { DiskLocation } from '../disk-location';
 import { readSmallVolume, type SmallVolumeTools, writeSmallVolume } from './small-volume';
 

@@ -3,7 +3,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { CPU_LEVELS, type CpuLevel, getVmSettings, type SomeVmSettings } from '@quorate/core/vms/vm-settings';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Qmp } from '../qmp';
 
 /**

@@ -5,7 +5,7 @@ import type { SourceFormat } from '@quorate/core/vms/image';
 import type { ExecFilesResult } from '@quorate/kit/exec-files';
 import { abortOnHang } from '@quorate/kit/isolated-directories';
 import { chmod, readFile, stat, writeFile } from '@quorate/kit/isolated-fs';
-import { z } from 'zod';
+import * as z from 'zod';
 import { HEAD_BYTES } from './boot-layout';
 import { type Compression, invalidImageError } from './formats';
 import { findProgram, listSandboxes, SANDBOX_FILES, type Sandbox } from './sandbox';

@@ -1,6 +1,6 @@
 /** Writes to the disks of a running test VM through its devices, so that the requests take the same path as a guest's. */
 import { join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { diskNode, FILES, withoutBackupPrefix } from '../arguments';
 import { openQmp, type Qmp } from '../qmp';
 import { connectSocket } from '../sockets';

@@ -11,7 +11,7 @@ import { BOOT_TEST_DIR } from '@quorate/qemu/boot-test';
 import { APPLIANCE_MEMORY_BYTES, withAppliance } from '@quorate/qemu/guestfs/appliance';
 import { prepareAppliance } from '@quorate/qemu/guestfs/appliance-image';
 import { removeRunDirectory } from '@quorate/qemu/remove-run-directory';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { AgentContext } from '../../context';
 import { withWriteLimit } from '../../pools/driver';
 import { type BackupDeps, LOCAL_POOL_LOCATION } from '../deps';

@@ -4,7 +4,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { estimateLimit } from '@quorate/core/storage/capacity';
 import { COPIES } from '@quorate/core/storage/ceph';
 import type { CephDaemons } from '@quorate/core/storage/rbd';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type CephTools, unusableError } from './ceph-tools';
 
 const PoolsSchema = z.array(

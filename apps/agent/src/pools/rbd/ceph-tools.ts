@@ -6,7 +6,7 @@ import type { PoolLocation } from '@quorate/core/vms/vm';
 import { CONNECT_TIMEOUT_SECONDS, NO_RESPONSE, type RadosRequest } from '@quorate/host/rados/client';
 import { type ExecOptions, exec } from '@quorate/kit/exec';
 import { toJsonPath } from '@quorate/qemu/disk-location';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { CephLogin } from './connections';
 
 /** With `allowsMissing`, a command on an image that does not exist succeeds with empty output. */

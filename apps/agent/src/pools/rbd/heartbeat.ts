@@ -10,7 +10,7 @@ import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { isAlive, type QemuProcess } from '@quorate/qemu/process';
-import { z } from 'zod';
+import * as z from 'zod';
 import { NO_DEADLINE_MS } from '../../claim-files';
 import type { AgentContext } from '../../context';
 import { getHeartbeatDir, getHeartbeatName, getHeartbeatPath } from '../../heartbeat-files';

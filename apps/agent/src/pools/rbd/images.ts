@@ -5,7 +5,7 @@ import type { FoundVolume } from '@quorate/core/storage/pool-calls';
 import { formatBytes } from '@quorate/core/text/format';
 import type { PoolLocation } from '@quorate/core/vms/vm';
 import { randomHex } from '@quorate/kit/ids';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { NewDisk } from '../driver';
 import { readSpace } from './ceph-status';
 import { type CephTools, toVolumeName } from './ceph-tools';

@@ -15,7 +15,7 @@ import type { Logger } from '@quorate/kit/logger';
 import { callTRPCProcedure, isTrackedEnvelope } from '@trpc/server';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { WebSocket } from 'ws';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Measurement } from '../../platform/budgets/thread-meter';
 import type { ApiContext } from '../../platform/rpc/init';
 import { requireServices } from '../../platform/rpc/mutation-middleware';

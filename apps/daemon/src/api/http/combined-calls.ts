@@ -11,7 +11,7 @@ import { tryParseJson } from '@quorate/core/text/json';
 import type { Logger } from '@quorate/kit/logger';
 import { callTRPCProcedure } from '@trpc/server';
 import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ApiContext } from '../../platform/rpc/init';
 import { requireServices } from '../../platform/rpc/mutation-middleware';
 import { fromTrpcError } from '../../platform/rpc/trpc-error';

@@ -1,6 +1,6 @@
 /** Generates `docs/reference/api.md` from the procedure declarations. A test checks that the page is up to date. */
 import { UpdateMetadataSchema } from '@quorate/core/api/resources';
-import { z } from 'zod';
+import * as z from 'zod';
 import { HEALTH_ROUTES, HEALTH_TIMEOUT_MS } from '../health-routes';
 import { IMPORT_EXAMPLES } from './import-examples';
 import { describeAccess, listResourceKinds, type RestOperation, restOperations } from './operations';

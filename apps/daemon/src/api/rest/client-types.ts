@@ -3,7 +3,7 @@
  * TypeScript, so users of the package do not need zod, tRPC or this repository.
  */
 import { errorTable } from '@quorate/core/errors/codes';
-import { z } from 'zod';
+import * as z from 'zod';
 import { describeAccess, listResourceKinds, type RestOperation, restOperations } from './operations';
 
 type Schema = z.core.JSONSchema.JSONSchema | boolean;

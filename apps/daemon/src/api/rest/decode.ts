@@ -4,7 +4,7 @@
  * parameter's name. The schemas themselves are not changed to coerce values.
  */
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
+import * as z from 'zod';
 
 type Decode = (text: string) => unknown;
 /** The decoder of each parameter, by name. */

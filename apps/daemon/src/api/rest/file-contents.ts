@@ -7,7 +7,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { Sha256Schema } from '@quorate/core/text/checksums';
 import { readBlocks } from '@quorate/kit/blocks';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ApiContext } from '../../platform/rpc/init';
 import { onResponseClosed, requestSignal } from '../http/request-signal';
 import {

@@ -18,7 +18,7 @@ import { ConditionSchema } from '@quorate/core/resources/metadata';
 import { ForwardSchema } from '@quorate/core/vms/forward';
 import { PlacementRulesInputSchema } from '@quorate/core/vms/placement-rules';
 import { DiskLimitsSchema } from '@quorate/core/vms/vm';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { listResourceKinds, restOperations } from './operations';
 
 type Json = { readonly [key: string]: unknown };

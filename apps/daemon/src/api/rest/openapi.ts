@@ -5,7 +5,7 @@
 import { errorTable } from '@quorate/core/errors/codes';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import { z } from 'zod';
+import * as z from 'zod';
 import { restTags } from '../../platform/rpc/init';
 import { HEALTH_BODY, HEALTH_ROUTES } from '../health-routes';
 import { PROBLEM_TYPE } from '../http/problem-reply';

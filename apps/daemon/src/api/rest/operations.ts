@@ -6,7 +6,7 @@ import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import type { ResourceKind } from '@quorate/core/api/resources';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { TRPCProcedureType } from '@trpc/server';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { RestMeta } from '../../platform/rpc/init';
 import { getRequiredProjectRole } from '../../platform/rpc/project-access';
 import { getRequiredScope } from '../../platform/rpc/route-scopes';

@@ -9,7 +9,7 @@ import { type SnapshotDownload, SnapshotNameSchema, type SnapshotUpload } from '
 import { manifestFileName } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { FastifyInstance, FastifyReply } from 'fastify';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ApiServices } from '../../platform/rpc/services';
 import { requestSignal } from '../http/request-signal';
 import { addFileContentRoutes } from './file-contents';

@@ -6,7 +6,7 @@ import { ImportedSnapshotSchema } from '@quorate/core/api/backups';
 import { StoredFileSchema } from '@quorate/core/api/files';
 import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
 import { ManifestSchema } from '@quorate/core/cluster-backups/snapshots/manifest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { VM_BACKUP_CONTENT_PATH } from '../../modules/vm-backups/file-restore-router';
 import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../../modules/vms/consoles/router';
 import { FILE_CONTENT_PATH } from './file-contents';

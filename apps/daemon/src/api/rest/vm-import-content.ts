@@ -3,7 +3,7 @@ import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
 import { AppError } from '@quorate/core/errors/app-error';
 import { UploadRangeSchema } from '@quorate/core/vms/vm-import-calls';
 import type { FastifyInstance } from 'fastify';
-import { z } from 'zod';
+import * as z from 'zod';
 import { callProcedure } from '../call-procedure';
 import { type FileRouteDeps, receiveUpload, toFastifyPath } from './file-transfer';
 

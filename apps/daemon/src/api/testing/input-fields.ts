@@ -1,7 +1,7 @@
 // Derives the text fields of each route from its input schema, and builds valid input. The project tests use this, so
 // that they cover a new route or field without being changed.
 
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ProcedureDeclaration } from '../../platform/rpc/introspect';
 
 type Schema = z.core.JSONSchema.JSONSchema;

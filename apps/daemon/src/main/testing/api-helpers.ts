@@ -6,7 +6,7 @@ import { VmChangeProgressSchema, VmChangeSchema, vmKind } from '@quorate/core/ap
 import { EventSchema } from '@quorate/core/events/event';
 import { isJobFinished } from '@quorate/core/jobs/phase';
 import { expect, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { LocalReplica } from './local-replica';
 
 /** Polling options with a timeout that is long enough for a busy host. */

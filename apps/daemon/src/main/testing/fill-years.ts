@@ -16,7 +16,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { createEventId, randomHex } from '@quorate/kit/ids';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
-import { z } from 'zod';
+import * as z from 'zod';
 import { apiTokenCodec } from '../../modules/access/definitions/api-token';
 import { sessionCodec } from '../../modules/access/definitions/session';
 import { credentialsCodec, idCodec, userCodec } from '../../modules/access/definitions/user';

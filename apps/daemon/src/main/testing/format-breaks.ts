@@ -1,6 +1,6 @@
 /** Compares two JSON Schemas that zod has generated, to find changes after which stored data would be misread. */
 import { isDeepStrictEqual } from 'node:util';
-import { z } from 'zod';
+import * as z from 'zod';
 
 type Properties = Readonly<Record<string, JsonSchema>>;
 export type JsonSchema = {

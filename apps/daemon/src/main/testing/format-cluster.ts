@@ -21,7 +21,7 @@ import { buildCertificate } from '@quorate/pki/certificate-builder';
 import { generateKey } from '@quorate/pki/keys';
 import { CA_COMMON_NAME, formatOrganization, ROOT_UNIT } from '@quorate/pki/names';
 import { expect, onTestFinished, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { resolvePaths } from '../../config/paths';
 import { keys } from '../../platform/store/keys';
 import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './api-helpers';

@@ -9,7 +9,7 @@ import {
 } from '@quorate/core/api/manifests';
 import { API_VERSION } from '@quorate/core/api/resources';
 import { expect, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { POLL_OPTIONS, toCreateInput } from './api-helpers';
 import type { LocalReplica } from './local-replica';
 

@@ -22,7 +22,7 @@ import {
   StartPasskeyRegistrationOutputSchema,
 } from '@quorate/core/api/passkeys';
 import { OidcFinishInputSchema, OidcStartOutputSchema } from '@quorate/core/api/session';
-import { z } from 'zod';
+import * as z from 'zod';
 import { t } from '../../platform/rpc/init';
 import { selfProcedure, toMutationContext } from '../../platform/rpc/procedures';
 import type { AccessService } from './access';

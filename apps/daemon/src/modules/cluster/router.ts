@@ -30,7 +30,7 @@ import {
 import { isAppError } from '@quorate/core/errors/app-error';
 import { lazyPerKey } from '@quorate/kit/lazy';
 import { type TrackedEnvelope, tracked } from '@trpc/server';
-import { z } from 'zod';
+import * as z from 'zod';
 import { t } from '../../platform/rpc/init';
 import {
   adminProcedure,

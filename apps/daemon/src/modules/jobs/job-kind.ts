@@ -11,7 +11,7 @@ import type { Payload } from '@quorate/core/jobs/payload-secrets';
 import type { RetryPolicy } from '@quorate/core/jobs/retry';
 import type { SettledJob } from '@quorate/core/jobs/settled-job';
 import { describeIssue } from '@quorate/core/text/validation';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { Txn } from '../../platform/store/txn';
 
 export type JobResult = Extract<AttemptEnd, { kind: 'succeeded' }>['result'];

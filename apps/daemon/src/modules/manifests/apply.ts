@@ -13,7 +13,7 @@ import { WarningsSchema } from '@quorate/core/api/warnings';
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { isJobSettled } from '@quorate/core/jobs/phase';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../platform/context';
 import type { ProjectScope } from '../../platform/rpc/project-scope';
 import type { RequestContext } from './cluster-view';

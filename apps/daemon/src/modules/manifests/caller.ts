@@ -2,7 +2,7 @@
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { lazy } from '@quorate/kit/lazy';
 import { callTRPCProcedure } from '@trpc/server';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { Actor } from '../../platform/rpc/actor';
 import { type ApiContext, t } from '../../platform/rpc/init';
 import { toInputError } from '../../platform/rpc/input-error';

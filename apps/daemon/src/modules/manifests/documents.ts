@@ -8,7 +8,7 @@ import { DOCUMENT_SCHEMAS } from '@quorate/core/manifests/documents';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { parseFullName, toFullName } from '@quorate/core/resources/names';
 import { memoizeByObject } from '@quorate/kit/memoize';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Described } from './kind-handler';
 
 /** A resource's kind, full name and project. */

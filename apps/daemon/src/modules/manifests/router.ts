@@ -18,7 +18,7 @@ import {
 import { AppError } from '@quorate/core/errors/app-error';
 import { createManifestJsonSchema } from '@quorate/core/manifests/json-schema';
 import { lazy } from '@quorate/kit/lazy';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type ApiContext, t } from '../../platform/rpc/init';
 import { auditAccessDenied } from '../../platform/rpc/mutation-middleware';
 import { operatorProcedure, publicProcedure, viewerProcedure } from '../../platform/rpc/procedures';

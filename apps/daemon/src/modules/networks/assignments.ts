@@ -9,7 +9,7 @@ import { NodeIndexSchema, VniSchema } from '@quorate/core/networks/network-state
 import { getProxyCidr, PROXY_BLOCK_COUNT } from '@quorate/core/networks/overlay-addresses';
 import type { NetworkConfig, VmNic } from '@quorate/core/vms/vm';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createIndexedCopy } from '../../platform/resources/indexed-copy';
 import type { Resources } from '../../platform/resources/resource-store';
 import { keysForKind } from '../../platform/store/keys';

@@ -17,7 +17,7 @@ import { toPublicKeyPem } from '@quorate/pki/keys';
 import { createIssuer } from '@quorate/pki/leaf';
 import { nodeSerial, parseSubject } from '@quorate/pki/names';
 import type { PeerIdentity } from '@quorate/pki/types';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../platform/context';
 import { RETRY, retryOnConflict } from '../../platform/store/retry-on-conflict';
 import { commit, type Txn } from '../../platform/store/txn';

@@ -1,7 +1,7 @@
 import type { NodeInfo, NodeState } from '@quorate/core/nodes/node';
 import { isBroadBlock } from '@quorate/core/nodes/node-trust';
 import { getLabelFields } from '@quorate/core/resources/metadata';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { NodeRecord } from '../resources/definitions/node';
 
 const getNodeState = ({

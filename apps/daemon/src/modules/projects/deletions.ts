@@ -3,7 +3,7 @@
  * those of a later project with the same name.
  */
 import type { Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keysForKind } from '../../platform/store/keys';
 import { createCodec, type RecordsEtcd, tryDecode } from '../../platform/store/records';
 

@@ -9,7 +9,7 @@ import { getErrorDefinition } from '@quorate/core/errors/codes';
 import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { FullNameSchema, VmIdSchema, type VmSpec } from '@quorate/core/vms/vm';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type CommittingRun, type DeclaredJobKind, defineJobKind, type JobKind, type UndoOf } from '../jobs/job-kind';
 import type { JobQueue } from '../jobs/service';
 import type { VmRecord, VmsStore } from './definitions/vm';

@@ -4,7 +4,7 @@ import type { EnqueueJob } from '@quorate/core/api/jobs';
 import { poolKind } from '@quorate/core/api/pools';
 import { type RestoreSiteInput, SITE_RESTORE_CONFIRMATION, SiteRestoreOptionsSchema } from '@quorate/core/api/site';
 import { AppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
+import * as z from 'zod';
 import { onHoldError } from '../../platform/restore-hold';
 import type { MutationContext } from '../../platform/store/txn';
 import { findRetriedJob, toEnqueueOptions } from '../jobs/queue/job-factory';

@@ -5,7 +5,7 @@
 
 import type { EtcdClient } from '@quorate/etcd/api';
 import { runLoop } from '@quorate/kit/loop';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keysForKind } from '../../platform/store/keys';
 import { createRecords } from '../../platform/store/records';
 import { buildVmJob } from '../resources/vm-job';

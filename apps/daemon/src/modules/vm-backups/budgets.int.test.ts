@@ -8,7 +8,7 @@ import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createResources } from '../../platform/resources/resource-store';
 import { type CommittingRun, defineJobKind } from '../jobs/job-kind';
 import { createJobsEngine } from '../jobs/queue/engine';

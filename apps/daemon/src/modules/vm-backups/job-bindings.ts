@@ -9,7 +9,7 @@ import { type BuiltInKind, builtInRule } from '@quorate/core/jobs/built-in-kinds
 import type { Payload } from '@quorate/core/jobs/payload-secrets';
 import { describeIssue } from '@quorate/core/text/validation';
 import type { VmSpec } from '@quorate/core/vms/vm';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { ServiceContext } from '../../platform/context';
 import type { DeclaredJobKind, PayloadBinding } from '../jobs/job-kind';
 import { notFoundError } from '../resources/api/writer';

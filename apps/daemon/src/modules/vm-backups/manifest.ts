@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { repositoryPasswordContext } from '@quorate/core/vm-backups/repository-calls';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import { z } from 'zod';
+import * as z from 'zod';
 import { BACKUP_FORMAT_VERSION, type Manifest, ManifestSchema } from '../resources/definitions/vm-backup';
 
 export const MANIFEST_PREFIX = 'manifest-';

@@ -15,7 +15,7 @@ import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { ProjectNameSchema } from '@quorate/core/resources/names';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
-import { z } from 'zod';
+import * as z from 'zod';
 import { commit } from '../../platform/store/txn';
 import type { JobRun } from '../jobs/job-kind';
 import { readDeletionTime } from '../projects/deletions';

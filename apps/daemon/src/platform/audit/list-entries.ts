@@ -3,7 +3,7 @@
 import type { ListAuditInput, ListAuditOutput } from '@quorate/core/api/audit';
 import { AUDIT_CLASSES, type AuditEntry } from '@quorate/core/audit/entry';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type ByAuditClass, mayMatchClass } from './classes';
 import type { AuditStore } from './store';
 

@@ -3,7 +3,7 @@
 import { hash as hashOf } from 'node:crypto';
 import { type AuditEntry, AuditEntrySchema } from '@quorate/core/audit/entry';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../store/confirmed-read';
 import { createCodec, type ReadOptions, type RecordsEtcd } from '../store/records';
 

@@ -5,7 +5,7 @@
 import type { Op } from '@quorate/etcd/api';
 import { randomHex } from '@quorate/kit/ids';
 import { memoizeByObject } from '@quorate/kit/memoize';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createIndexedCopy } from '../resources/indexed-copy';
 import type { Resources } from '../resources/resource-store';
 import { keysForKind } from '../store/keys';

@@ -15,7 +15,7 @@ import { randomHex } from '@quorate/kit/ids';
 import type { Logger } from '@quorate/kit/logger';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Appended, AppendWith } from '../audit/records';
 import type { AuditedChange, Outcome } from '../store/group-member';
 import type { Fence } from '../store/lock';

@@ -1,6 +1,6 @@
 /** Lets a mutation recognize its own write after later changes have overwritten it. See "Receipts" in DESIGN.md. */
 import { tryParseJson } from '@quorate/core/text/json';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../store/confirmed-read';
 import { keys } from '../store/keys';
 import type { RecordsEtcd } from '../store/records';

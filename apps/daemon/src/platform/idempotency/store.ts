@@ -4,7 +4,7 @@
 import { AuditEntrySchema } from '@quorate/core/audit/entry';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { AppendWith } from '../audit/records';
 import { confirmedRead } from '../store/confirmed-read';
 import { keys } from '../store/keys';

@@ -5,7 +5,7 @@ import type { Role, Scope } from '@quorate/core/access/role';
 import type { OperationGroup, Task, TaskFailure, TaskSubject } from '@quorate/core/api/tasks';
 import type { AppError } from '@quorate/core/errors/app-error';
 import type { NewEvent } from '@quorate/core/events/event';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { AuditedMutationContext, Txn } from '../store/txn';
 import type { OperationRecord } from './store';
 

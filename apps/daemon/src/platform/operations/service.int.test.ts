@@ -2,7 +2,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { RESTORE_CONTENDER } from '@quorate/core/tasks/exclusion';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../store/keys';
 import type { OperationDefinition } from './definition';
 import type { Obstacle } from './start';

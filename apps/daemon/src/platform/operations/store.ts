@@ -8,7 +8,7 @@ import {
   TaskSubjectSchema,
 } from '@quorate/core/api/tasks';
 import type { Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keysForKind } from '../store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../store/records';
 import { commit, type Txn } from '../store/txn';

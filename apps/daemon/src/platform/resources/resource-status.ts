@@ -7,7 +7,7 @@ import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { type Condition, ConditionSchema } from '@quorate/core/resources/metadata';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../store/confirmed-read';
 import { keysForResource, keysForStatus } from '../store/keys';
 import { createCodec, tryDecode } from '../store/records';

@@ -10,7 +10,7 @@ import type { Metadata } from '@quorate/core/resources/metadata';
 import { getLocalName, isFullNameIn, parseFullName } from '@quorate/core/resources/names';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../store/confirmed-read';
 import { keysForResource } from '../store/keys';
 import { createCodec, tryDecode } from '../store/records';

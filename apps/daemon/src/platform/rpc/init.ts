@@ -6,7 +6,7 @@
 import type { AccessRule, ProjectRole, RequiredScope, Scope } from '@quorate/core/access/role';
 import type { AppError } from '@quorate/core/errors/app-error';
 import { initTRPC } from '@trpc/server';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { ChangeKind } from '../budgets/service';
 import type { Actor } from './actor';
 import type { ProjectScope } from './project-scope';

@@ -2,7 +2,7 @@
 
 import { AppError } from '@quorate/core/errors/app-error';
 import { describeIssue } from '@quorate/core/text/validation';
-import { z } from 'zod';
+import * as z from 'zod';
 
 export const isZodError = (error: unknown): error is z.core.$ZodError => error instanceof z.core.$ZodError;
 

@@ -2,7 +2,7 @@
 import { getRecordKind, isStoredKind, type ReadableKind, type StoredKind } from '@quorate/core/browse/kinds';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { KeyValue } from '@quorate/etcd/api';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { createCodec } from './records';
 import { keyToPath } from './walk-records';
 

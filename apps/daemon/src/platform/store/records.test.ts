@@ -2,7 +2,7 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import type { KeyValue } from '@quorate/etcd/api';
 import { bytes, text } from '@quorate/etcd/testing/bytes';
 import { describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createCodec } from './records';
 
 const codec = createCodec(z.object({ v: z.literal(1), name: z.string().min(1), count: z.number().int().default(0) }));

@@ -7,7 +7,7 @@ import { attachUnknownFields, parseKnownFields, withUnknownFields } from '@quora
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import { systemClock } from '@quorate/kit/clock';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { confirmedRead } from './confirmed-read';
 import { RETRY, retryOnConflict } from './retry-on-conflict';
 import {

@@ -1,7 +1,7 @@
 /** Validates a form's values with the schema of the API request that the form sends. */
 import { describeIssue } from '@quorate/core/text/validation';
 import { type FieldPath, type FieldValues, get } from 'react-hook-form';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { capitalizeSentence } from '../../lib/format';
 
 /** The name under which an error is reported if the error belongs to no field. */

@@ -3,7 +3,7 @@
 import { zodResolver } from '@hookform/resolvers/zod';
 import { useEffect, useEffectEvent, useRef } from 'react';
 import { type DefaultValues, type FieldValues, type Resolver, useForm } from 'react-hook-form';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type FormRules, readForm } from './form-rules';
 
 type ApiFormOptions<Values extends FieldValues, Input, Schema extends z.ZodType> = FormRules<Values, Input, Schema> & {

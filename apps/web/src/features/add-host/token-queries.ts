@@ -4,7 +4,7 @@
 
 import type { CreateJoinTokenInputSchema, CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
 import { type QueryFilters, useQueryClient } from '@tanstack/react-query';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { searchInput } from '../../components/list-search';
 import { type Trpc, useApi, useTRPC } from '../../lib/api-context';
 import { LIVE_FAST, PAGINATED } from '../../lib/query-options';

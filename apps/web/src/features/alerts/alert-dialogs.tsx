@@ -8,7 +8,7 @@ import type { Incident } from '@quorate/core/api/incidents';
 import type { HealthCheckCode } from '@quorate/core/health/catalog';
 import { BellOff, Trash2 } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';

@@ -13,7 +13,7 @@ import {
 import { useQueryClient } from '@tanstack/react-query';
 import { RefreshCw, Trash2 } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { AdvancedOptions } from '../../components/form/advanced-options';
 import { FieldError, FormCheckbox, FormSelect, FormText, FormTextArea } from '../../components/form/fields';

@@ -7,7 +7,7 @@ import type { HostDevice } from '@quorate/core/hosts/devices';
 import { formatSelector } from '@quorate/core/vms/passthrough';
 import { Save, Tag } from 'lucide-react';
 import type { Control, FieldValues, Path } from 'react-hook-form';
-import { z } from 'zod';
+import * as z from 'zod';
 import { FormCheckboxList, FormSelect } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';

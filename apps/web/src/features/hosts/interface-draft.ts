@@ -7,7 +7,7 @@ import {
   toGatewayRoutes,
 } from '@quorate/core/hosts/network/config';
 import { formatRoute, parseRoute } from '@quorate/core/hosts/network/text';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { toList, toNumber } from '../../components/form/form-rules';
 
 export type InterfaceDraft = ReturnType<typeof toInterfaceDraft>;

@@ -2,7 +2,7 @@
 
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { ListTodo } from 'lucide-react';
-import { z } from 'zod';
+import * as z from 'zod';
 import { LINK_CLASSES } from '../../components/compute-components';
 import { JobPhaseLabel } from '../../components/jobs/job-phase';
 import { ListSearch, searchInput, useSearch } from '../../components/list-search';

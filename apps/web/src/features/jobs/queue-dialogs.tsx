@@ -5,7 +5,7 @@ import { ChangeQueueInputSchema } from '@quorate/core/api/queues';
 import { formatDuration } from '@quorate/core/text/duration';
 import { useQueryClient } from '@tanstack/react-query';
 import { Pause, Play, Save, Waves } from 'lucide-react';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { Consequences } from '../../components/consequences';
 import { FormText } from '../../components/form/fields';

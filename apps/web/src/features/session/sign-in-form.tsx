@@ -5,7 +5,7 @@ import type { EndSessionOutput, SignInOptions } from '@quorate/core/api/session'
 import { SignInInputSchema } from '@quorate/core/api/session';
 import { ExternalLink } from 'lucide-react';
 import { useEffect, useState } from 'react';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';

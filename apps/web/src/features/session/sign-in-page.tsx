@@ -2,7 +2,7 @@
 
 import type { SignInOptions } from '@quorate/core/api/session';
 import { useEffect, useRef, useState } from 'react';
-import { z } from 'zod';
+import * as z from 'zod';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { useApiForm } from '../../components/form/use-api-form';

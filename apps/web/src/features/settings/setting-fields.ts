@@ -1,7 +1,7 @@
 /** The labels and units with which the dashboard shows the cluster settings. */
 import { isSettingKey, type SettingKey } from '@quorate/core/config/cluster-settings';
 import { sizeSchema, toBytes, toSize } from '@quorate/core/resources/size';
-import { z } from 'zod';
+import * as z from 'zod';
 import { capitalize, formatBytes, formatCount } from '../../lib/format';
 
 type SettingField = {

@@ -5,7 +5,7 @@
 import { type Pool, poolKind } from '@quorate/core/api/pools';
 import { POOL_TYPES, type PoolType } from '@quorate/core/storage/pool-types';
 import { HardDrive, Trash2 } from 'lucide-react';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormCheckboxList, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';

@@ -10,7 +10,7 @@ import {
 import { getSourceLan } from '@quorate/core/vm-import/plan-nics';
 import { DiskBusSchema, NicModelSchema } from '@quorate/core/vms/vm';
 import { useMutation } from '@tanstack/react-query';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { AdvancedOptions } from '../../components/form/advanced-options';
 import { FormCheckbox, FormSelect } from '../../components/form/fields';
 import { FormDialog, NameField } from '../../components/form/form-dialog';

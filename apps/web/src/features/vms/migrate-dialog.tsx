@@ -5,7 +5,7 @@ import { type Downtime, isDowntime, isMethodAccepted } from '@quorate/core/vms/d
 import { useQuery } from '@tanstack/react-query';
 import { ArrowRightLeft } from 'lucide-react';
 import { useState } from 'react';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';

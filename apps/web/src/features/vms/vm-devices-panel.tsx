@@ -4,7 +4,7 @@ import { UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
 import { PASSTHROUGH_LIMITS } from '@quorate/core/placement/device-assignment';
 import { Plus, Unplug } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormSelect } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';

@@ -9,7 +9,7 @@ import { toFullName } from '@quorate/core/resources/names';
 import { ComputeNameSchema } from '@quorate/core/vms/vm';
 import { Camera, Copy, HardDrive, Trash2 } from 'lucide-react';
 import { useState } from 'react';
-import { z } from 'zod';
+import * as z from 'zod';
 import { vmPagePath } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormText } from '../../components/form/fields';

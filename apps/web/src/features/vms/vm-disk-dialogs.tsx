@@ -7,7 +7,7 @@ import { StartVmInputSchema, UpdateVmInputSchema, type Vm } from '@quorate/core/
 import type { ListedDisk } from '@quorate/core/descriptions/vm-disks';
 import { Disc3, Play, Plus, Save, Trash2, Unplug } from 'lucide-react';
 import { useState } from 'react';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';

@@ -7,7 +7,7 @@ import { toFullName } from '@quorate/core/resources/names';
 import { toBytes, toSize } from '@quorate/core/resources/size';
 import { Plus, Save, ShieldCheck, ShieldOff } from 'lucide-react';
 import { useState } from 'react';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';

@@ -5,7 +5,7 @@
  * and must not form a quorum with each other. If the old generation did have a quorum, a second cluster was restored
  * next to it, and the old cluster keeps running until an administrator chooses between them.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { tryParseJson } from '../../text/json';
 
 /** Identifies a generation. The number alone is not unique, because the same cluster can be restored twice. */

@@ -5,7 +5,7 @@
  * A kit holds the cluster secrets that snapshots do not contain, encrypted with a passphrase. With a kit and a
  * snapshot, a cluster that was completely lost can be rebuilt under the same CA.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 const ClusterId = z.string().regex(/^[0-9a-f]{16}$/);
 

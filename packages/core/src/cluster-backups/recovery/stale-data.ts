@@ -5,7 +5,7 @@
  * data lacks entries that the member acknowledged. Those entries count as stored on a majority, so the next failure
  * could lose them. etcd does not detect this.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The response of `GET /v1/replica/known/<member id>`: what another replica knows about a member that is starting. */
 export const KnownMemberResponseSchema = z.object({

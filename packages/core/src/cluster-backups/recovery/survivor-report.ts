@@ -2,7 +2,7 @@
  * A report of the data that a replica has on disk, used to plan a quorum recovery. The report is read from the
  * write-ahead log without starting etcd.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberIdSchema, MemberNameSchema, MemberRoleSchema } from '../../cluster/member';
 
 const IndexSchema = z.string().regex(/^[0-9]{1,20}$/);

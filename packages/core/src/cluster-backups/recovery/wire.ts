@@ -2,7 +2,7 @@
  * The messages with which replicas coordinate a quorum recovery. They are sent to `/v1/replica/recovery` on the replica
  * listener, with replica certificates.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { SurvivorReportSchema } from './survivor-report';
 
 /**

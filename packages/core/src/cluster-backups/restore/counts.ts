@@ -1,6 +1,6 @@
 /** Verifies a restore by comparing the number of restored records of each kind with the number in the snapshot. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { pluralize } from '../../text/format';
 
 export const RestoreCountsSchema = z.object({

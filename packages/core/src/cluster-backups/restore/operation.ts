@@ -4,7 +4,7 @@
  * etcd is down during the operation, so the state cannot be stored there. Each replica keeps its state of the latest
  * operation in a local file, and asks the other replicas for theirs.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { AuditEntrySchema } from '../../audit/entry';
 import { MemberNameSchema } from '../../cluster/member';
 import { RestoreCountsSchema } from './counts';

@@ -2,7 +2,7 @@
  * The review of a cluster restore or an undo: the differences between the restored data, the newer data and the nodes.
  * The same list is the plan before the operation and the review after it.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { OperationIdSchema } from './operation';
 
 export const RestoreChangeSchema = z.object({

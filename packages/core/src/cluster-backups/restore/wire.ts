@@ -2,7 +2,7 @@
  * The messages with which replicas coordinate a restore. They are sent to `/v1/replica/restore…` on the replica
  * listener, with replica certificates.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { MemberNameSchema } from '../../cluster/member';
 import { OperationIdSchema, RestoreOperationSchema, RestorePhaseSchema, RestoreRequesterSchema } from './operation';
 

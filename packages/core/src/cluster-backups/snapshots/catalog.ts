@@ -3,7 +3,7 @@
  * catalog has one record for each snapshot file on each replica, written by the replica that stores the file.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { BackupDestinationSchema, BackupRulesSchema } from '../../config/backup-schema';
 import { OffSiteStateSchema, PingStateSchema, StoredFailureSchema } from './follow-up';
 import { ManifestSchema } from './manifest';

@@ -3,7 +3,7 @@
  * Defines the progress record, the segment names, and which segments can be deleted.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import type { DeletionReason } from './deleted';
 
 const RevisionSchema = z.string().regex(/^\d{1,19}$/);

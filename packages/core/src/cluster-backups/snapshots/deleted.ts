@@ -1,5 +1,5 @@
 /** The schemas and the pure decisions for cluster backups that were deleted and are still recoverable. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { parseSnapshotTime } from './snapshot-name';
 
 /** `move` is the file that stays behind when the backup directory changes. */

@@ -1,5 +1,5 @@
 /** Describes how a snapshot file is stored: exactly as etcd wrote it, compressed, encrypted, or both. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { SNAPSHOT_COMPRESSIONS, SNAPSHOT_ENCRYPTIONS } from '../../config/backup-schema';
 
 const encodingFields = {

@@ -2,7 +2,7 @@
  * Tracks the follow-up steps of a backup: the upload to an object store, and the success ping to a monitoring URL. A
  * failed follow-up does not fail the backup. The results are stored in the backup state of the replica.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** A failed attempt. `hint` says how to fix the failure. */
 export const StoredFailureSchema = z.object({

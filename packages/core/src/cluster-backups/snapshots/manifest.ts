@@ -2,7 +2,7 @@
  * The manifest describes a snapshot at the time of its creation. It is stored next to the snapshot as `<name>.json` and
  * signed with a key derived from the cluster key. A snapshot can still be restored without its manifest.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { SnapshotEncodingSchema } from './encoding';
 
 const Uint64Schema = z.string().regex(/^[0-9]{1,20}$/);

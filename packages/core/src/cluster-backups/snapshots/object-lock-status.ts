@@ -1,5 +1,5 @@
 /** What each replica reports about S3 Object Lock, and the cluster's status that follows from those reports. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { LockModeSchema } from '../../config/backup-schema';
 import { getExtensionTimeMs, type LockSettings, type ObjectLock, ObjectLockSchema } from './object-lock';
 

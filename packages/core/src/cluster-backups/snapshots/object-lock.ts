@@ -2,7 +2,7 @@
  * Decides which objects of a bucket get an S3 Object Lock, and until when. See "Object Lock" in the DESIGN.md of the
  * daemon's cluster backups.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { LockModeSchema } from '../../config/backup-schema';
 
 export type LockMode = z.output<typeof LockModeSchema>;

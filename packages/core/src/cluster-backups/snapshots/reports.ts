@@ -1,6 +1,6 @@
 /** The schemas that report the snapshots of a cluster, their copies, and the status of its backups. */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { ContinuousStatusSchema } from './continuous';
 import { SnapshotEncodingSchema } from './encoding';
 import { SnapshotOriginSchema } from './manifest';

@@ -1,5 +1,5 @@
 /** Converts backup rules to the text format that users read and write. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type BackupRules, BackupRulesSchema } from '../../config/backup-schema';
 import { formatDuration } from '../../text/duration';
 

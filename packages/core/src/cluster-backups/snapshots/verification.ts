@@ -2,7 +2,7 @@
  * The result of restoring a snapshot into a temporary etcd and comparing it with its manifest. The result is stored in
  * the catalog and in a file next to the snapshot.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * The verification checks, and what a failure means:

@@ -3,7 +3,7 @@
  * to the administrator, and Quorate never changes it.
  */
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { canonicalAddress } from '../../text/address';
 import { isIpv6, isNetworkCidr } from '../../text/ip-ranges';
 import { UnicastMacSchema } from '../../text/mac-address';

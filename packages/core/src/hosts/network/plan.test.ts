@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { HostInterfaceSchema, HostNetworkConfigSchema, mapNics } from './config';
 import { findNetworkProblems } from './drift';
 import { getInterfaceSettings, planLanBridge, putInterface, removeInterface } from './edit';

@@ -1,5 +1,5 @@
 /** Plans a network change of one host: its preview, and the probes that must pass. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { AppError } from '../../errors/app-error';
 import { cidrContains, LINK_LOCAL_CIDR } from '../../text/ip-ranges';
 import {

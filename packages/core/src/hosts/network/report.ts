@@ -1,5 +1,5 @@
 /** What a host reports about its network, and the operations of its host service. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { nodeCall } from '../../nodes/link';
 import { HostTextSchema, hostCall } from '../call';
 import { HostNetworkConfigSchema } from './config';

@@ -1,5 +1,5 @@
 /** Transfers the network configuration of a dead host to a new host, whose NICs can have other names. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { AppError } from '../../errors/app-error';
 import { getLowerNames, type HostInterface, type HostNetworkConfig, HostNetworkConfigSchema, mapNics } from './config';
 import { type HostLink, HostLinkSchema, type HostNetworkReport } from './report';

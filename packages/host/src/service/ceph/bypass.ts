@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { isBypassed } from '@quorate/core/storage/bypass';
 import type { Bypass } from '@quorate/core/storage/ceph';
-import { z } from 'zod';
+import * as z from 'zod';
 import { run } from '../disks/programs';
 import { type Command, runCommands } from './commands';
 import { type CephRuntime, getOsdSocketPath } from './local';

@@ -1,7 +1,7 @@
 /** Sends commands to Ceph's monitors and its manager as the administrator, over one long-lived connection. */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
-import { z } from 'zod';
+import * as z from 'zod';
 import { CONNECT_TIMEOUT_SECONDS, NO_RESPONSE } from '../../rados/client';
 import { run } from '../disks/programs';
 import type { CephRuntime } from './local';

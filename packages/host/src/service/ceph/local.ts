@@ -7,7 +7,7 @@ import type { DiskSelection } from '@quorate/core/hosts/disks';
 import { CEPH_MONITOR_PORT, type CephPreflight, MoveStateSchema } from '@quorate/core/storage/ceph';
 import { MONITOR_MEMORY_BYTES } from '@quorate/core/storage/memory';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { RadosClient } from '../../rados/client';
 
 // @stored host/ceph/member.json

@@ -6,7 +6,7 @@ import type { DeviceReservation } from '@quorate/core/hosts/devices';
 import type { DiskSelection } from '@quorate/core/hosts/disks';
 import { planOsdMemory } from '@quorate/core/storage/memory';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import { readOsdLabel } from '../disks/osd-disks';
 import { run } from '../disks/programs';
 import { ensureUser, giveToCeph, parseOutput, runCommands, waitUntil } from './commands';

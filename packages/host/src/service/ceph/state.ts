@@ -3,7 +3,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { BypassSchema, CEPH_POOL, type CephState, type Osd } from '@quorate/core/storage/ceph';
 import { tryParseJson } from '@quorate/core/text/json';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Command, type CommandResult, parseOutput, requireSuccess, runCommands, sendCommands } from './commands';
 import { BUCKET_PREFIX, type CephRuntime } from './local';
 import { CONNECTIVITY_STRATEGY } from './tuning';

@@ -4,7 +4,7 @@ import { chmod, chown, mkdir, rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Kernel } from './kernel';
 import { listNames, listUsbInterfaces, readLinkName } from './sysfs';
 

@@ -6,7 +6,7 @@ import { matchSelector } from '@quorate/core/hosts/devices';
 import { isSameHardware } from '@quorate/core/placement/device-assignment';
 import { type DeviceSelector, DeviceSelectorSchema, formatSelector } from '@quorate/core/vms/passthrough';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import { VFIO_DRIVER } from './claims';
 import { readLocation, readSerial } from './identity';
 import { isWithin, listSysfsDisks, listUsbInterfaces, readSysfsDevices, readText, type SysfsDevice } from './sysfs';

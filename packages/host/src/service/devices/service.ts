@@ -15,7 +15,7 @@ import {
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { runLoop } from '@quorate/kit/loop';
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { HostContext, HostHandlers } from '../context';
 import { type Claim, createClaimStore, returnDevices, takeDevices, VFIO_DRIVER } from './claims';
 import { inspectHostUses, listGroupMembers } from './host-uses';

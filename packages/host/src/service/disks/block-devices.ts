@@ -7,7 +7,7 @@ import {
   type OldStorageKind,
 } from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
-import { z } from 'zod';
+import * as z from 'zod';
 import { run } from './programs';
 
 const OptionalText = z

@@ -4,7 +4,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, open, readdir, readFile, readlink, realpath } from 'node:fs/promises';
 import type { DiskUse, OldStorageKind } from '@quorate/core/hosts/disks';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type BlockDisk, findListedUse, findMemberUse, getDevicePaths } from './block-devices';
 import { listOsdDevices } from './osd-disks';
 import { run } from './programs';

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getMountPoint, HostMountSchema, MAX_HOST_POOLS } from '@quorate/core/hosts/disks';
 import { pathExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import { run } from './programs';
 
 const UNIT_DIR = '/etc/systemd/system';

@@ -6,7 +6,7 @@ import { constants } from 'node:fs';
 import { open, readdir, readFile, realpath } from 'node:fs/promises';
 import { basename } from 'node:path';
 import type { DiskUse, OldStorageKind } from '@quorate/core/hosts/disks';
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   type BlockDisk,
   type Device,

@@ -1,7 +1,7 @@
 /** Reads the SMART data of disks with `smartctl --json`. See smartctl(8) for the attributes. */
 import type { Smart } from '@quorate/core/hosts/disks';
 import { exec } from '@quorate/kit/exec';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { BlockDisk } from './block-devices';
 import { PROGRAM_ENV } from './programs';
 

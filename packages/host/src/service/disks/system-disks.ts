@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Disk, DiskCallInput, DiskSelection, DiskUse } from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { BlockDisk, Device } from './block-devices';
 import { changedError, findDisk, inUseError } from './erase';
 import { hasSeenCompleteMirror, READ_TIMEOUT_MS, type Signature, toUnreadableUse } from './inspect';

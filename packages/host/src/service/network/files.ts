@@ -13,7 +13,7 @@ import {
   NetworkTrialSchema,
 } from '@quorate/core/hosts/network/report';
 import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** systemd-networkd ignores this file. */
 const CONFIG_FILE = `${NETWORK_FILE_PREFIX}.json`;

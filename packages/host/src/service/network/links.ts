@@ -5,7 +5,7 @@ import { type HostLink, MAX_LINKS, MAX_LIST_LENGTH } from '@quorate/core/hosts/n
 import { ipv6FromHex } from '@quorate/core/text/address';
 import { isIpv6, toHostCidr } from '@quorate/core/text/ip-ranges';
 import { compareNatural } from '@quorate/core/text/natural-order';
-import { z } from 'zod';
+import * as z from 'zod';
 import { runTool } from './tools';
 
 const IpLinkSchema = z.object({

@@ -4,7 +4,7 @@ import type { NetworkProbe } from '@quorate/core/hosts/network/report';
 import { canonicalAddress, formatAddress } from '@quorate/core/text/address';
 import { isIpv6 } from '@quorate/core/text/ip-ranges';
 import { exec } from '@quorate/kit/exec';
-import { z } from 'zod';
+import * as z from 'zod';
 import { probeTcp } from '../../tcp';
 import { runIpBatch, runTool, TOOL_OPTIONS } from './tools';
 

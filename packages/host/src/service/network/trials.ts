@@ -19,7 +19,7 @@ import { CEPH_MONITOR_PORT } from '@quorate/core/storage/ceph';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { createMutex } from '@quorate/kit/mutex';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { type NetworkFiles, type PendingTrial, withConfigFile } from './files';
 import type { NetworkSystem } from './system';
 

@@ -12,7 +12,7 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
-import { z } from 'zod';
+import * as z from 'zod';
 import { ApiTokenRecordSchema } from '../definitions/api-token';
 import { GroupRecordSchema } from '../definitions/group';
 import { SessionRecordSchema } from '../definitions/session';

@@ -7,7 +7,7 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 import { formatSignedSecret, parseSignedSecret, type SignedSecretKind } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import { randomHex } from '@quorate/kit/ids';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The part of the cluster key's interface that the access module uses. */
 export type AccessKey = {

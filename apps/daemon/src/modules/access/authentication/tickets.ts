@@ -4,7 +4,7 @@
  * so that the connection can be closed when that credential is revoked.
  */
 import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Actor } from '../../../platform/rpc/actor';
 import { type AccessKey, requireKey } from './signed-secrets';
 

@@ -2,7 +2,7 @@
 
 import { ProjectRolesSchema, RoleSchema, ScopeSchema } from '@quorate/core/access/role';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';

@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import { ProjectRolesSchema } from '@quorate/core/access/role';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys, keysForResource } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';

@@ -1,7 +1,7 @@
 // The etcd records of sessions, and the markers for single-use secrets that have been used.
 
 import type { EtcdClient } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, type Stored } from '../../../platform/store/records';

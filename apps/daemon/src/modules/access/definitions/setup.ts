@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import type { CommitOptions } from '../../../platform/store/txn';

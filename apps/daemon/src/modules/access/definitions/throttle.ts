@@ -1,7 +1,7 @@
 // The etcd records that count failed sign-in attempts per account and per IP address, for all replicas together.
 
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, modifyRecord, type RecordsEtcd, type Stored } from '../../../platform/store/records';

@@ -9,7 +9,7 @@ import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-
 import { lazy } from '@quorate/kit/lazy';
 import { createLogger, type Logger } from '@quorate/kit/logger';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { Actor } from '../../../platform/rpc/actor';
 import {
   authenticateOn,

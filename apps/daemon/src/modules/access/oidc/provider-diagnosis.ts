@@ -4,7 +4,7 @@
  */
 import type { OidcConfig } from '@quorate/core/config/oidc-schema';
 import { isAppError } from '@quorate/core/errors/app-error';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Claims, getClaim } from './claims';
 import type { Diagnosis } from './diagnosis';
 import { classifyProviderError } from './provider-failure';

@@ -6,7 +6,7 @@
 
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
 import { logRejection } from './diagnosis';
 

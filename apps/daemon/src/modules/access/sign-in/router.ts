@@ -17,7 +17,7 @@ import {
   SignInOptionsSchema,
   WhoAmISchema,
 } from '@quorate/core/api/session';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Origin } from '../../../platform/rpc/actor';
 import { type ApiContext, t } from '../../../platform/rpc/init';
 import { publicProcedure, selfProcedure } from '../../../platform/rpc/procedures';

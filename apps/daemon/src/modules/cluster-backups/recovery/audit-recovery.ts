@@ -8,7 +8,7 @@ import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { RecordEvent } from '@quorate/core/events/event';
 import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import { OFFLINE_REQUESTER, type RecoveryJournal, type RecoveryRequest } from './journal';
 import { recoveryDirPath } from './recovery-state';
 

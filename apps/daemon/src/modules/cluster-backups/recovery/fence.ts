@@ -22,7 +22,7 @@ import { formatTime } from '@quorate/core/text/format';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { QuorumHistory } from './quorum-history';
 
 /** A running replica responds immediately, because the request does not involve etcd. */

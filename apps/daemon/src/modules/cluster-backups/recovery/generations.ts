@@ -21,7 +21,7 @@ import type { SuspensionRecord } from '@quorate/core/suspension/lineage';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { type Loop, runLoop } from '@quorate/kit/loop';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { AccessService } from '../../access/access';
 import { createLocalStateFile } from '../../cluster/suspension/local-state';

@@ -10,7 +10,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
-import { z } from 'zod';
+import * as z from 'zod';
 import { recoveryDirPath } from './recovery-state';
 
 const MAX_STEPS = 100;

@@ -11,7 +11,7 @@ import {
 } from '@quorate/core/cluster-backups/recovery/generation';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const SpanSchema = z.object({ fromMs: z.number().int(), toMs: z.number().int() });
 // @stored data/quorum-history.json

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { RECOVERY_PHASES } from '@quorate/core/cluster-backups/recovery/phases';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The revision and key count of the replayed copy, against which the rebuilt member was verified. */
 const DataSummarySchema = z.object({ revision: z.string(), keys: z.string() });

@@ -7,7 +7,7 @@ import { RestoreCountsSchema } from '@quorate/core/cluster-backups/restore/count
 import { RestoreRequesterSchema } from '@quorate/core/cluster-backups/restore/operation';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { AuditDraft } from '../../../platform/audit/records';
 import { createAuditStore } from '../../../platform/audit/store';
 import { createEventsStore } from '../../../platform/events/store';

@@ -5,7 +5,7 @@ import { describeChangeCounts } from '@quorate/core/cluster-backups/restore/revi
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { tryParseJson } from '@quorate/core/text/json';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import { type ReviewRecord, reviewCodec, reviewUnchanged } from '../../../platform/restore-hold';
 import { keys, keysForResource } from '../../../platform/store/keys';

@@ -6,7 +6,7 @@ import { compareFields } from '@quorate/core/browse/compare-fields';
 import { filterKinds, getKindTraits, type StoredKind } from '@quorate/core/browse/kinds';
 import { redactRecord } from '@quorate/core/browse/redact';
 import type { KeyValue } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keyToPath } from '../../../platform/store/walk-records';
 import { getAction, type RecordChange } from './change-list';
 import { type DataSet, isUnchanged, pairRecords, parseRecord, type RecordVersions } from './data-sets';

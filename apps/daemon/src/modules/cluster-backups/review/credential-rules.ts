@@ -7,7 +7,7 @@ import { type ProjectRoles, ROLES, type Role } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { SshKeySchema } from '@quorate/core/api/cloud-init';
 import type { StoredKind } from '@quorate/core/browse/kinds';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Codec, createCodec } from '../../../platform/store/records';
 import { type ApiTokenRecord, apiTokenCodec } from '../../access/definitions/api-token';
 import { type GroupRecord, groupCodec } from '../../access/definitions/group';

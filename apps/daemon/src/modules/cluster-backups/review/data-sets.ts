@@ -4,7 +4,7 @@ import { tryParseJson } from '@quorate/core/text/json';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { readLatestWrites } from '@quorate/etcd/database-file';
 import { isEtcdFailure } from '@quorate/etcd/errors';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { keyToPath, walkRecords } from '../../../platform/store/walk-records';
 

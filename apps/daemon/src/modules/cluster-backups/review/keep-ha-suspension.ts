@@ -1,7 +1,7 @@
 /** Keeps the suspension of HA across a switch of the data, because a restore does not re-arm a node. */
 import { randomUUID } from 'node:crypto';
 import type { KeyValue } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
 import { type RecordsEtcd, readAll } from '../../../platform/store/records';
 import { type DataSet, parseRecord } from './data-sets';

@@ -2,7 +2,7 @@
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import type { StoredKind } from '@quorate/core/browse/kinds';
 import type { KeyValue } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, tryDecode } from '../../../platform/store/records';
 import { keyToPath, pathToKey } from '../../../platform/store/walk-records';

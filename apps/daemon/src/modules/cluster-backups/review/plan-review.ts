@@ -5,7 +5,7 @@
 import type { ChangeSummary } from '@quorate/core/cluster-backups/restore/review';
 import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
 import type { KeyValue } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type ReviewRecord, reviewCodec } from '../../../platform/restore-hold';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, tryDecode } from '../../../platform/store/records';

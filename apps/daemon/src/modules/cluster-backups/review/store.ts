@@ -8,7 +8,7 @@ import {
 } from '@quorate/core/cluster-backups/restore/review';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { isOnHold, type ReviewRecord, reviewCodec } from '../../../platform/restore-hold';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';

@@ -21,7 +21,7 @@ import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snaps
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { memoizeLast } from '@quorate/kit/memoize';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { MutationContext } from '../../../platform/store/txn';
 import { findRetriedJob, type JobFactory, toEnqueueOptions } from '../../jobs/queue/job-factory';
 import { type BackupReplica, chooseFetchReplica, chooseSnapshotReplica, chooseVerifyReplica } from './choose-replica';

@@ -9,7 +9,7 @@ import type { ObjectStore } from '@quorate/host/object-store';
 import type { Clock } from '@quorate/kit/clock';
 import type { ExternalPass } from '@quorate/kit/external-gate';
 import { randomHex } from '@quorate/kit/ids';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { SuspensionStore } from '../../cluster/suspension/store';
 import { type BucketLocation, formatJson, parseJsonOrNull } from './bucket';
 

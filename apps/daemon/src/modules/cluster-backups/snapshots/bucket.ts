@@ -26,7 +26,7 @@ import type { ExternalPass } from '@quorate/kit/external-gate';
 import type { Logger } from '@quorate/kit/logger';
 import { createRateLimit } from '@quorate/kit/rate-limit';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { MARKER_SUFFIX, readDeletionMarker, removeSnapshotObjects, writeDeletionMarker } from './bucket-deletions';
 import { describeUploaded, uploadEncrypted } from './encrypted-upload';
 import type { BackupsStore } from './store';

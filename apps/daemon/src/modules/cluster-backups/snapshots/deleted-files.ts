@@ -20,7 +20,7 @@ import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/a
 import type { Clock } from '@quorate/kit/clock';
 import { mkdir, readdir, rename, rm, stat } from '@quorate/kit/isolated-fs';
 import { createMutex } from '@quorate/kit/mutex';
-import { z } from 'zod';
+import * as z from 'zod';
 import { isolateBackupDir } from './backup-disk';
 import { removeSnapshot, toDirFailure } from './snapshot-dir';
 

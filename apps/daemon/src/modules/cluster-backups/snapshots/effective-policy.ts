@@ -17,7 +17,7 @@ import { errorChain } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createFeed } from '@quorate/kit/feed';
 import type { Logger } from '@quorate/kit/logger';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ConfigOrigin } from '../../../config/config-problem';
 import type { ServiceContext } from '../../../platform/context';
 import { checkBackupDisk, isBelowMountPoint, isolateBackupDir, type KnownDisk } from './backup-disk';

@@ -28,7 +28,7 @@ import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { ExternalPass } from '@quorate/kit/external-gate';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { runLoop } from '@quorate/kit/loop';
-import { z } from 'zod';
+import * as z from 'zod';
 import { readBackupStates } from './backups';
 import { formatJson, parseJsonOrNull } from './bucket';
 import { getBackupReplicas, type SnapshotContext } from './context';

@@ -16,7 +16,7 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import type { ObjectStore } from '@quorate/host/object-store';
 import { lazy } from '@quorate/kit/lazy';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { parseJsonOrNull } from './bucket';
 import { MARKER_SUFFIX, readDeletionMarker } from './bucket-deletions';

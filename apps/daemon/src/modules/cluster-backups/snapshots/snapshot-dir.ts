@@ -25,7 +25,7 @@ import { freeBytes, inspectDisk, nearestDirectory } from '@quorate/host/disk';
 import { readFileIfExists, syncDirectory } from '@quorate/kit/atomic-file';
 import { mkdir, readdir, readFile, rm, stat, writeFile } from '@quorate/kit/isolated-fs';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import type { z } from 'zod';
+import type * as z from 'zod';
 
 const TEMPORARY_SUFFIX = '.tmp';
 /** The age after which a temporary manifest file is deleted. Its name does not identify the replica that wrote it. */

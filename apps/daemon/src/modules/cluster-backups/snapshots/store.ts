@@ -12,7 +12,7 @@ import {
 } from '@quorate/core/cluster-backups/snapshots/catalog';
 import { type DeletedCopy, DeletedCopySchema } from '@quorate/core/cluster-backups/snapshots/deleted';
 import type { Compare, EtcdClient, KeyValue } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { type EtcdLock, type LockEtcd, tryLock } from '../../../platform/store/lock';

@@ -6,7 +6,7 @@ import { tryParseJson } from '@quorate/core/text/json';
 import { requireSupportedVersion } from '@quorate/core/versions/oldest-supported';
 import type { OpenSnapshot } from '@quorate/etcd/snapshot-api';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 
 // These schemas have only the field that manifests and replica records have in every version.

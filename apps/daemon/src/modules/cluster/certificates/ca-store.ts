@@ -1,7 +1,7 @@
 // Stores the cluster's CA certificate in etcd. Replicas compare their CA on disk with this record at startup.
 
 import type { EtcdClient } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import type { CommitOptions } from '../../../platform/store/txn';

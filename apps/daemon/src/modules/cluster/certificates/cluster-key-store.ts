@@ -1,6 +1,6 @@
 // Stores the ID of the current cluster key in etcd, so that all voters can verify that they use the same key.
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import type { CommitOptions } from '../../../platform/store/txn';

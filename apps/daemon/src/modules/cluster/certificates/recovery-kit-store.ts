@@ -1,7 +1,7 @@
 // Stores metadata about the latest recovery kit in etcd, so that the cluster can report a missing or outdated kit.
 
 import { pastOrZero } from '@quorate/core/cluster-backups/snapshots/order';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import type { CommitOptions } from '../../../platform/store/txn';

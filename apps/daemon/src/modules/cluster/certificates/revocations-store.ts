@@ -6,7 +6,7 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import { JoinRecordSchema } from '@quorate/core/join/join-record';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import type { RevokedCertificate } from '@quorate/pki/revocation-list';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import { createCodec, createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';

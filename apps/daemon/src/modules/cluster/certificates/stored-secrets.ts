@@ -7,7 +7,7 @@ import { settingSecretContext } from '@quorate/core/config/cluster-settings';
 import { cephSecretContext } from '@quorate/core/storage/rbd';
 import { repositoryPasswordContext, retainedBucketContext } from '@quorate/core/vm-backups/repository-calls';
 import type { KeyValue } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import { type Codec, createCodec, tryDecode } from '../../../platform/store/records';
 import { credentialsCodec } from '../../access/definitions/user';

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type CorruptMemberRecord, CorruptMemberRecordSchema } from './store';
 
 // @stored data/fenced.json

@@ -2,7 +2,7 @@
  * Stores one record (a "mark") for each member whose data differs from the majority's, until that member is removed.
  */
 import { MemberIdSchema } from '@quorate/core/cluster/member';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import { type CommitOptions, commit } from '../../../platform/store/txn';

@@ -3,7 +3,7 @@ import type { BudgetUsage, KeyFamily } from '@quorate/core/api/database';
 import type { DatabaseBudgets } from '@quorate/core/health/database-space';
 import { tryParseJson } from '@quorate/core/text/json';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys, keysForAudit } from '../../../platform/store/keys';
 import { withConsistency } from '../../../platform/store/local-reads';
 import { createHistoryReader } from '../../jobs/store/history-store';

@@ -6,7 +6,7 @@ import { reportDependableQuorum } from '@quorate/core/cluster/quorum';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Beginning, OperationDefinition, Step } from '../../../platform/operations/definition';
 import type { EtcdLock } from '../../../platform/store/lock';
 import { formatMemberLabel, planDefragmentation } from './plan-defragmentation';

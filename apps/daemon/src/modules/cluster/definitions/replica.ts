@@ -1,5 +1,5 @@
 import { MemberIdSchema } from '@quorate/core/cluster/member';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, modifyRecord, type ReadOptions, type RecordsEtcd } from '../../../platform/store/records';
 import type { CommitOptions } from '../../../platform/store/txn';

@@ -18,7 +18,7 @@ import type { EtcdProcess } from '@quorate/etcd/api';
 import { createHostStatsMeter } from '@quorate/host/host-stats';
 import { systemClock } from '@quorate/kit/clock';
 import type { LogTail } from '@quorate/kit/log-tail';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import { readLog } from './read-log';
 

@@ -4,7 +4,7 @@
 import { join } from 'node:path';
 import { type KnownMember, KnownMemberSchema } from '@quorate/core/join/known-member';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 
 // @stored data/members.json
 export const MemberCacheSchema = z.object({ v: z.literal(1), members: z.array(KnownMemberSchema) });

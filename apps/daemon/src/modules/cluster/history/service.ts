@@ -21,7 +21,7 @@ import { readHostUsage } from '@quorate/host/host-stats';
 import { startMetricsRecorder } from '@quorate/host/metrics-recorder';
 import { runLoop } from '@quorate/kit/loop';
 import { parseSummary, readSummary } from '@quorate/kit/metric-summary';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { Sampler } from '../metrics/sampler';
 import { COLLECT_EVERY_MS, createCollector, type HostReport } from './collector';

@@ -11,7 +11,7 @@ import { CommitResponseSchema } from '@quorate/core/join/wire';
 import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { randomHex } from '@quorate/kit/ids';
 import { generateKey } from '@quorate/pki/keys';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /**
  * The phases of a join on the joining host:

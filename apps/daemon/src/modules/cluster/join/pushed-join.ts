@@ -11,7 +11,7 @@ import { type Failure, FailureSchema, type HostJoinState } from '@quorate/core/a
 import { MemberNameSchema } from '@quorate/core/cluster/member';
 import type { Config } from '@quorate/core/config/schema';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The settings of a successful join that continue to override the configuration. */
 const ConfigOverridesSchema = z.object({

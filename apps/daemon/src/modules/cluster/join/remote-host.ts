@@ -17,7 +17,7 @@ import { ProblemSchema } from '@quorate/core/errors/problem';
 import { isLoopbackHost } from '@quorate/core/text/address';
 import { type JsonResponse, requestJson, type TlsOptions } from '@quorate/kit/http-json';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
-import { z } from 'zod';
+import * as z from 'zod';
 
 export type RemoteHostTarget = {
   readonly url: string;

@@ -1,7 +1,7 @@
 import { JoinTokenKindSchema } from '@quorate/core/api/join-tokens';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { memoizeLast } from '@quorate/kit/memoize';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';
 import {

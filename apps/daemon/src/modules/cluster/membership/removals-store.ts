@@ -1,7 +1,7 @@
 import { MemberIdSchema } from '@quorate/core/cluster/member';
 import { EventSchema, type QuorateEvent } from '@quorate/core/events/event';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { EventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';

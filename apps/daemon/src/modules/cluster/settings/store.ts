@@ -4,7 +4,7 @@ import { type SettingsRecord, SettingsRecordSchema } from '@quorate/core/config/
 import { tryParseJson } from '@quorate/core/text/json';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import { createCodec, tryDecode } from '../../../platform/store/records';

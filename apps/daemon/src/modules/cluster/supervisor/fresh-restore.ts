@@ -25,7 +25,7 @@ import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
 import { setAside, setAsideFolderName } from '@quorate/kit/set-aside';
 import { listKeyIds, readClusterKey } from '@quorate/pki/cluster-key';
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   cleanUpRestoredData,
   dropEncryptedData,

@@ -6,7 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { DATA_CORRUPT_REASON } from '@quorate/etcd/start-failure';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The contents of `identity.json`. A boot, a join or a restore writes the file before etcd first starts. */
 // @stored data/identity.json

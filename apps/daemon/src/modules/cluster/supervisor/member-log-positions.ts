@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const IndexSchema = z.string().regex(/^\d+$/);
 // @stored data/member-notes.json

@@ -5,7 +5,7 @@ import { HostFingerprintSchema } from '@quorate/host/host-fingerprint';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { Logger } from '@quorate/kit/logger';
-import { z } from 'zod';
+import * as z from 'zod';
 
 // @stored data/suspension.json
 export const LocalStateSchema = z.object({

@@ -4,7 +4,7 @@
  */
 import { ORIGINAL_CLUSTER, type SuspensionRecord, SuspensionRecordSchema } from '@quorate/core/suspension/lineage';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, modifyRecord, tryDecode } from '../../../platform/store/records';

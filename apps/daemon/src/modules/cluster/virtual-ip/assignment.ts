@@ -13,7 +13,7 @@ import {
 import { cidrContains } from '@quorate/core/text/ip-ranges';
 import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { z } from 'zod';
+import * as z from 'zod';
 
 type Interfaces = Readonly<Record<string, readonly Pick<NetworkInterfaceInfo, 'address' | 'cidr'>[] | undefined>>;
 

@@ -1,5 +1,5 @@
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { type LockEtcd, tryLock } from '../../../platform/store/lock';
 import { createCodec } from '../../../platform/store/records';

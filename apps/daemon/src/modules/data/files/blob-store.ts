@@ -17,7 +17,7 @@ import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/a
 import type { Clock } from '@quorate/kit/clock';
 import { hashFile } from '@quorate/kit/hash-file';
 import type { Logger } from '@quorate/kit/logger';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const CHUNK_BYTES = 1024 * 1024;
 /** Sync after this many bytes. etcd may share the disk, and a large sync would delay its write-ahead log. */

@@ -5,7 +5,7 @@
 import { type FileContent, FilePhaseSchema } from '@quorate/core/api/files';
 import { Sha256Schema } from '@quorate/core/text/checksums';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import { createCodec, createSharedLease, type RecordsEtcd, tryDecode } from '../../../platform/store/records';

@@ -9,7 +9,7 @@ import type { KvEntry, KvMessage, WatchKvInput } from '@quorate/core/api/kv';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient, KeyValue, Op, WatchEvent } from '@quorate/etcd/api';
 import { randomHex } from '@quorate/kit/ids';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import { watchRecent } from '../../../platform/store/recent-watch';

@@ -8,7 +8,7 @@ import type { DeviceReservation, HostDevice } from '@quorate/core/hosts/devices'
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { createResources } from '../../../platform/resources/resource-store';
 import { keysForResource } from '../../../platform/store/keys';
 import type { HostCalls } from '../../nodes/host-service/calls';

@@ -5,7 +5,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { DeviceReservation } from '@quorate/core/hosts/devices';
 import { isSameHardware } from '@quorate/core/placement/device-assignment';
 import { DeviceSelectorSchema } from '@quorate/core/vms/passthrough';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Resources } from '../../../platform/resources/resource-store';
 import type { HostCalls } from '../../nodes/host-service/calls';
 import { deviceResource, readDeviceDefinitions } from '../../resources/definitions/device';

@@ -8,7 +8,7 @@ import type { NetworkPlan } from '@quorate/core/hosts/network/plan';
 import type { NetworkTrial } from '@quorate/core/hosts/network/report';
 import { REVERT_CAUSES } from '@quorate/core/hosts/network/text';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import {
   actAs,

@@ -11,7 +11,7 @@ import {
   planNetworkChange,
 } from '@quorate/core/hosts/network/plan';
 import type { HostNetworkReport } from '@quorate/core/hosts/network/report';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { HostCalls } from '../../nodes/host-service/calls';
 import { type ClusterHost, findHost, type ListClusterHosts } from '../../nodes/host-service/cluster-hosts';

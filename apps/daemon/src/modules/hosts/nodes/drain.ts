@@ -4,7 +4,7 @@ import type { DrainNodeInput } from '@quorate/core/api/nodes';
 import type { Task } from '@quorate/core/api/tasks';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { DowntimeConsentSchema } from '@quorate/core/vms/downtime';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import { actAs, type OperationDefinition, type Step } from '../../../platform/operations/definition';
 import type { AuditedMutationContext } from '../../../platform/store/txn';

@@ -1,7 +1,7 @@
 /** The dependencies and the stored data that the files of host replacement share. */
 
 import { OldNetworkSchema } from '@quorate/core/hosts/network/takeover';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { ClusterModule } from '../../cluster/module';
 import type { WithClusterStores } from '../../cluster/stores';

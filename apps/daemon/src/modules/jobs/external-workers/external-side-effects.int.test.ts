@@ -12,7 +12,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { defineJobKind } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';

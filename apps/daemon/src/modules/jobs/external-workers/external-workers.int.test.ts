@@ -11,7 +11,7 @@ import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { createClusterKey } from '@quorate/pki/cluster-key';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { defineJobKind } from '../job-kind';
 import { createJobsEngine } from '../queue/engine';

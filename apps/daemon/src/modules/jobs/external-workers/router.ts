@@ -17,7 +17,7 @@ import {
   WorkerInputSchema,
   WorkerSchema,
 } from '@quorate/core/api/workers';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type ApiContext, t } from '../../../platform/rpc/init';
 import { operatorProcedure, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { ApiServices } from '../../../platform/rpc/services';

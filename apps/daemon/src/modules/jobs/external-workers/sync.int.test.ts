@@ -7,7 +7,7 @@ import type { Json } from '@quorate/core/text/json-value';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { fromTrpcError } from '../../../platform/rpc/trpc-error';
 import { keys } from '../../../platform/store/keys';
 import { type ApiReplica, countCommits, startApiReplica } from '../testing/api-replica';

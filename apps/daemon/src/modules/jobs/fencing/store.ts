@@ -1,7 +1,7 @@
 /** Stores the offset that is added to a claim's revision to form its fencing token. See DESIGN.md in this folder. */
 import type { FenceLevel } from '@quorate/core/jobs/fence-offset';
 import type { Compare, EtcdClient } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, tryDecode } from '../../../platform/store/records';

@@ -5,7 +5,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { createLineSplitter } from '@quorate/kit/line-splitter';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type DeclaredJobKind, defineJobKind } from '../job-kind';
 
 const MAX_OUTPUT_BYTES = 16 * 1024;

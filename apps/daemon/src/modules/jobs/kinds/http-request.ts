@@ -16,7 +16,7 @@ import {
   signatureHeader,
 } from '@quorate/kit/outgoing-request';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type DeclaredJobKind, defineJobKind } from '../job-kind';
 
 const MAX_RESPONSE_BYTES = 8 * 1024;

@@ -9,7 +9,7 @@ import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { type CommittingRun, defineJobKind, type UndoRun } from '../job-kind';
 import { createJobsEngine } from './engine';

@@ -18,7 +18,7 @@ import {
 } from '@quorate/core/api/jobs';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { requireCreateJob } from '@quorate/core/jobs/job-access';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Actor } from '../../../platform/rpc/actor';
 import { toInputError } from '../../../platform/rpc/input-error';
 import { auditAccessDenied, getCallerIdentity } from '../../../platform/rpc/mutation-middleware';

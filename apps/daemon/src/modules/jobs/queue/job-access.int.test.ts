@@ -8,7 +8,7 @@ import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { appRouter } from '../../../api/router';
 import { actor } from '../../../api/testing/actor';
 import { withMiddleware } from '../../../api/testing/with-middleware';

@@ -7,7 +7,7 @@ import type { JobLog, JobLogMessage, ReadJobLogInputSchema } from '@quorate/core
 import type { Job, ListJobsOutputSchema, Queue } from '@quorate/core/api/jobs';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import type { Clock } from '@quorate/kit/clock';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { createRecordLeases } from '../../../platform/idempotency/retention';
 import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
 import { withConsistency } from '../../../platform/store/local-reads';

@@ -9,7 +9,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { isEtcdFailure } from '@quorate/etcd/errors';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { readPage } from '../store/list-store';

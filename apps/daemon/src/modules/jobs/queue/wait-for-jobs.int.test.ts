@@ -7,7 +7,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { defineJobKind } from '../job-kind';
 import type { JobsEtcd } from '../store/worker-store';
 import { createJobsEngine } from './engine';

@@ -17,7 +17,7 @@ import { redactPayload } from '@quorate/core/jobs/payload-secrets';
 import { createTicks } from '@quorate/core/schedules/ticks';
 import type { Clock } from '@quorate/kit/clock';
 import { memoizeByObject } from '@quorate/kit/memoize';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { Stored } from '../../../platform/store/records';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { MutationContext } from '../../../platform/store/txn';

@@ -6,7 +6,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { JsonSchema } from '@quorate/core/text/json-value';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';

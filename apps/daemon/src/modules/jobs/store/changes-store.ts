@@ -7,7 +7,7 @@ import type { FinishedJobRecord, JobRecord } from '@quorate/core/jobs/job-record
 import { PackedJobIdsSchema, packJobIds, unpackJobIds } from '@quorate/core/jobs/packed-job-ids';
 import { listSlots, toSlotRanges } from '@quorate/core/jobs/slots';
 import type { KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import { CANCELED, putDecision } from './decision-store';

@@ -5,7 +5,7 @@
 import { getEnqueueTimeMs, getJobQueueId, getJobSlot, getPageName } from '@quorate/core/jobs/job-id';
 import { listSlots, SlotsSchema, toSlotRanges } from '@quorate/core/jobs/slots';
 import type { KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import { countEntryJobs } from './history-index';

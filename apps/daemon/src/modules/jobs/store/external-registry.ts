@@ -10,7 +10,7 @@ import type { WorkerRecord } from '@quorate/core/jobs/job-record';
 import type { KeyValue } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';

@@ -16,7 +16,7 @@ import {
 import { HistoryEntrySchema, type PageResultsRecord, type QueueRecord } from '@quorate/core/jobs/job-record';
 import { listSlots, toSlotRanges } from '@quorate/core/jobs/slots';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';

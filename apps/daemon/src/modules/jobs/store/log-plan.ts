@@ -6,7 +6,7 @@
 import { JOB_LOG_MAX_BYTES, type JobLogLine } from '@quorate/core/api/job-log';
 import { getJobQueueId } from '@quorate/core/jobs/job-id';
 import type { Compare, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import type { CountChange } from './write-channel';

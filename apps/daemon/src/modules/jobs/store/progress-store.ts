@@ -1,7 +1,7 @@
 /** Stores the latest progress of each running job, attached to the lease of the job's worker. */
 
 import type { Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import type { JobsEtcd, Registration } from './worker-store';

@@ -18,7 +18,7 @@ import { tryParseJson } from '@quorate/core/text/json';
 import type { KeyValue } from '@quorate/etcd/api';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import { memoizeLast } from '@quorate/kit/memoize';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';

@@ -13,7 +13,7 @@ import { MAX_TXN_OPS } from '@quorate/etcd/arguments';
 import { isTransient } from '@quorate/etcd/errors';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { type CommitResult, commit } from '../../../platform/store/txn';
 

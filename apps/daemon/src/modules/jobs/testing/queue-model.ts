@@ -16,7 +16,7 @@ import { type Clock, systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { expect } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createExternalWorkers, type ExternalWorkers } from '../external-workers/external-workers';
 import { defineJobKind, type JobRun } from '../job-kind';

@@ -12,7 +12,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { defineJobKind, type JobRun } from '../job-kind';
 import type { Guard } from '../lifecycle/enqueue';

@@ -1,7 +1,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { describe, expect, it } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { defineJobKind, type JobRun } from '../job-kind';
 import type { OpenReport } from './report';
 import { GRACE_MS, type RunningJob, runAttempt, STOP } from './run-attempt';

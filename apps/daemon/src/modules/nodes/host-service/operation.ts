@@ -2,7 +2,7 @@
 
 import { HostOperationKindSchema, HostProgressSchema, type HostStep } from '@quorate/core/api/host-operations';
 import { DowntimeConsentSchema } from '@quorate/core/vms/downtime';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { OperationRecord } from '../../../platform/operations/store';
 
 /** A VM that ran on the host before the drain. `attempts` counts the requests that were sent to return it. */

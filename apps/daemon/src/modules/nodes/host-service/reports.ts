@@ -1,6 +1,6 @@
 /** The stored reports of the hosts. They are only copies, so restoring them changes no host. */
 import { HostReportSchema } from '@quorate/core/api/host-service';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
 import { createRecords, type RecordsEtcd } from '../../../platform/store/records';
 

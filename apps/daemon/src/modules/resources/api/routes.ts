@@ -16,7 +16,7 @@ import type { Metadata } from '@quorate/core/resources/metadata';
 import { parseFullName } from '@quorate/core/resources/names';
 import { raceAbort } from '@quorate/kit/abort';
 import type { TRPCMutationProcedure, TRPCQueryProcedure, TRPCSubscriptionProcedure } from '@trpc/server';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { ProcedureMeta, ProjectCall, RestMeta, RestTag } from '../../../platform/rpc/init';
 import { toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';

@@ -8,7 +8,7 @@ import {
 } from '@quorate/core/api/resources';
 import type { Warning } from '@quorate/core/api/warnings';
 import type { Metadata } from '@quorate/core/resources/metadata';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import {
   type Resource,
   type ResourceDefinition,

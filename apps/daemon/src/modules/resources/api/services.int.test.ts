@@ -11,7 +11,7 @@ import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createResources } from '../../../platform/resources/resource-store';
 import { keysForResource } from '../../../platform/store/keys';
 import { createNoHold } from '../../../platform/testing/no-hold';

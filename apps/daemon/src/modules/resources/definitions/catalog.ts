@@ -1,6 +1,6 @@
 /** Stores custom image catalogs, and the changes that administrators have made to the built-in catalogs. */
 import { CatalogEntrySchema, CatalogNameSchema } from '@quorate/core/api/image-catalogs';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
 import { createRecordStore } from './pool';
 

@@ -2,7 +2,7 @@
 import { HaHoldSchema } from '@quorate/core/api/ha';
 import { ProcessRefSchema } from '@quorate/core/vms/claims';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, type RecordsEtcd, readAll, tryDecode } from '../../../platform/store/records';

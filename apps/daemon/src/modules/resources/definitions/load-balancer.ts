@@ -2,7 +2,7 @@
 import { loadBalancerKind } from '@quorate/core/api/load-balancers';
 import { BalancerReportSchema } from '@quorate/core/networks/load-balancer';
 import { FullNameSchema } from '@quorate/core/vms/vm';
-import { z } from 'zod';
+import * as z from 'zod';
 import { ProjectRecordSchema, type Resources } from '../../../platform/resources/resource-store';
 import type { KindDefinition } from './standard';
 

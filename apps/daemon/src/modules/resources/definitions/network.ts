@@ -9,7 +9,7 @@ import { type NetworkRules, NetworkRulesSchema } from '@quorate/core/networks/ne
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName } from '@quorate/core/resources/names';
 import { NetworkConfigSchema } from '@quorate/core/vms/vm';
-import { z } from 'zod';
+import * as z from 'zod';
 import { ProjectRecordSchema, type Resources } from '../../../platform/resources/resource-store';
 import { createProjectsStore } from './project';
 import type { KindDefinition } from './standard';

@@ -8,7 +8,7 @@ import { NetworkReportSchema } from '@quorate/core/networks/network-report';
 import { NodeIndexSchema } from '@quorate/core/networks/network-state';
 import { NodeFactsSchema } from '@quorate/core/nodes/node';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   ClusterRecordSchema,
   type ResourceDefinition,

@@ -10,7 +10,7 @@ import { Sha256Schema } from '@quorate/core/text/checksums';
 import { ImageDefaultsSchema, ImageFormatSchema, SourceFormatSchema } from '@quorate/core/vms/image';
 import { PoolLocationSchema, VolumeSchema } from '@quorate/core/vms/vm';
 import type { Compare, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   ClusterRecordSchema,
   ProjectRecordSchema,

@@ -7,7 +7,7 @@ import type { SetCloudInitInput } from '@quorate/core/api/cloud-init';
 import { splitKeyLines } from '@quorate/core/vms/authorized-keys';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import { z } from 'zod';
+import * as z from 'zod';
 
 /** The digest of each setting that is known, by the name of the setting. */
 export const SeedDigestsSchema = z.record(z.string(), z.string());

@@ -5,7 +5,7 @@
 
 import { isTaskOpen } from '@quorate/core/api/tasks';
 import { type ClusterShutdown, ClusterShutdownSchema, ShutdownPhaseSchema } from '@quorate/core/hosts/shutdown';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import { type Operation, toOperation } from '../../../platform/operations/definition';
 import { createOperationStore } from '../../../platform/operations/store';

@@ -1,6 +1,6 @@
 /** Stores the saved SSH public keys. One record holds all keys of a user, so that one write enforces their limits. */
 import { SshKeySchema } from '@quorate/core/api/cloud-init';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd } from '../../../platform/store/records';
 

@@ -1,6 +1,6 @@
 /** The definition of a kind whose record consists of the common fields and the spec. */
 import type { ResourceKind } from '@quorate/core/api/resources';
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   ClusterRecordSchema,
   ProjectRecordSchema,

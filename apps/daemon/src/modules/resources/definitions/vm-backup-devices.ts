@@ -13,7 +13,7 @@ import {
   type VmSpec,
   VmSpecSchema,
 } from '@quorate/core/vms/vm';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const DiskOptionsSchema = VmDiskSchema.omit({ volume: true, sizeBytes: true, image: true });
 const GuestSchema = VmSpecSchema.pick({ loginUser: true, cloudInit: true });

@@ -1,6 +1,6 @@
 /** Stores VM backup policies as resources. The report in a policy's status describes the policy's latest run. */
 import { type PolicyRun, PolicyRunSchema, vmBackupPolicyKind } from '@quorate/core/api/vm-backup-policies';
-import { z } from 'zod';
+import * as z from 'zod';
 import { ProjectRecordSchema, type Resource, type Resources } from '../../../platform/resources/resource-store';
 import type { KindDefinition } from './standard';
 

@@ -12,7 +12,7 @@ import { ResticIdSchema } from '@quorate/core/vm-backups/repository-calls';
 import { FirmwareVolumeKindSchema } from '@quorate/core/vms/firmware';
 import { FullNameSchema, PoolLocationSchema, VmSpecSchema } from '@quorate/core/vms/vm';
 import { VM_SETTING_FIELDS } from '@quorate/core/vms/vm-settings';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
 import { createRecordStore } from './pool';
 import { BackupDevicesSchema } from './vm-backup-devices';

@@ -4,7 +4,7 @@
  */
 import { type Volume, VolumeSchema } from '@quorate/core/vms/vm';
 import type { Compare, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd, readAll, type Stored } from '../../../platform/store/records';
 

@@ -21,7 +21,7 @@ import {
 } from '@quorate/core/vms/vm';
 import { ListedVmStatusSchema } from '@quorate/core/vms/vm-calls';
 import type { Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   type Resource,
   type ResourceDefinition,

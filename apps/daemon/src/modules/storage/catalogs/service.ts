@@ -19,7 +19,7 @@ import { preferTrusted } from '@quorate/core/nodes/node-trust';
 import { withTimeout } from '@quorate/kit/abort';
 import { findClosestMatch } from '@quorate/kit/closest-match';
 import { downloadText } from '@quorate/kit/download-text';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import type { Parsing } from '../../../platform/parsing/service';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';

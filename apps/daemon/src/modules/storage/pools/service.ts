@@ -5,7 +5,7 @@
 
 import { ImageNameSchema, SourceFormatSchema } from '@quorate/core/vms/image';
 import { ComputeNameSchema } from '@quorate/core/vms/vm';
-import { z } from 'zod';
+import * as z from 'zod';
 import { createPoolsStore } from '../../resources/definitions/pool';
 import { createVmsStore } from '../../resources/definitions/vm';
 import { createVmBackupsStore } from '../../resources/definitions/vm-backup';

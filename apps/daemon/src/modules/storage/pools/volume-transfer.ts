@@ -11,7 +11,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { volumeCalls, volumeStreams, WriteResultSchema } from '@quorate/core/storage/pool-calls';
 import type { Volume } from '@quorate/core/vms/vm';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { JobRun } from '../../jobs/job-kind';
 
 /** A volume on a specific node. */

@@ -2,7 +2,7 @@
 
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { UpdateAction } from '@quorate/core/hosts/updates';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Operation, OperationDefinition, Outcome, StepContext } from '../../../platform/operations/definition';
 import { ADD_DISKS_KIND, listNodes, readMemberships, readRecord, type StorageDeps, updateRecord } from './deps';
 import { joinHosts } from './join';

@@ -1,6 +1,6 @@
 /** The record of the replicated storage, and how other features read Ceph's state. See DESIGN.md. */
 import type { CephState } from '@quorate/core/storage/ceph';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type RecordsEtcd } from '../../../platform/store/records';
 

@@ -8,7 +8,7 @@ import { compileSelector } from '@quorate/core/resources/label-selector';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import { FullNameSchema } from '@quorate/core/vms/vm';
-import { z } from 'zod';
+import * as z from 'zod';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import type { CommittingRun } from '../../jobs/job-kind';

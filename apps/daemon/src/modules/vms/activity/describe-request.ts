@@ -13,7 +13,7 @@ import { formatBytes, pluralize } from '@quorate/core/text/format';
 import { formatForward } from '@quorate/core/vms/forward';
 import { listPlacementRules, mergePlacementRules, NO_PLACEMENT_RULES } from '@quorate/core/vms/placement-rules';
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
-import { z } from 'zod';
+import * as z from 'zod';
 
 const PLACEMENT_FIELD = 'Placement rules';
 

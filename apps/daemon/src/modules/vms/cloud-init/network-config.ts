@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import type { Warning } from '@quorate/core/api/warnings';
 import { getOverlayMtu } from '@quorate/core/networks/overlay';
 import type { VmNic } from '@quorate/core/vms/vm';
-import { z } from 'zod';
+import * as z from 'zod';
 import { asList, asMapping, asText, type Mapping, readYaml } from './document';
 
 export type CheckedNic = Pick<VmNic, 'mac' | 'address' | 'network'>;

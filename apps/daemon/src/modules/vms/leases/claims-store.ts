@@ -10,7 +10,7 @@ import { randomUUID } from 'node:crypto';
 import { type Arbiter, ArbiterSchema } from '@quorate/core/vms/arbiter';
 import type { ProcessRef } from '@quorate/core/vms/claims';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keysForKind } from '../../../platform/store/keys';
 import { createCodec, createRecords, type RecordsEtcd, tryDecode } from '../../../platform/store/records';

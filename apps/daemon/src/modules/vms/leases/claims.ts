@@ -6,7 +6,7 @@
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { claimRequests, Grant, ProcessRef } from '@quorate/core/vms/claims';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import { awaitsNodes } from '../../../platform/restore-hold';
 import { createHaSuspensionStore, isReplaced } from '../../resources/definitions/ha-suspension';

@@ -8,7 +8,7 @@ import { randomUUID } from 'node:crypto';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import type { Grant, ProcessRef } from '@quorate/core/vms/claims';
 import type { KeyValue, Op } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keysForKind } from '../../../platform/store/keys';

@@ -9,7 +9,7 @@ import { listPendingChanges } from '@quorate/core/vms/pending-changes';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { getAllDisks, withChangedDisk } from '@quorate/core/vms/vm-disks';
-import { z } from 'zod';
+import * as z from 'zod';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { withMetadata } from '../../resources/api/writer';
 import type { VmRecord } from '../../resources/definitions/vm';

@@ -24,7 +24,7 @@ import {
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { readBlocks, writeBlock } from '@quorate/kit/blocks';
 import type { Clock } from '@quorate/kit/clock';
-import { z } from 'zod';
+import * as z from 'zod';
 import { findRemainingShare, remainingShareError } from '../../resources/admission/pool-shares';
 import { hasLostItsNode } from '../ha/failover';
 import type { VmsDeps } from '../state/deps';

@@ -9,7 +9,7 @@ import { requireSourceIsOff } from '@quorate/core/vms/import-confirmation';
 import { SHUTDOWN_TIMEOUT_MS } from '@quorate/core/vms/local-calls';
 import type { TaskKindName } from '@quorate/core/vms/task-kinds';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { VmRecord } from '../../resources/definitions/vm';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/failover';
 import { getRequirements, readPlacementState } from '../placement/placement-state';

@@ -11,7 +11,7 @@ import { requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore
 import { SeedSettingsSchema, seedCalls } from '@quorate/core/vms/seed-calls';
 import { FullNameSchema, getOwnedVolumes, VmIdSchema, type VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { VmResource } from '../../resources/definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import {

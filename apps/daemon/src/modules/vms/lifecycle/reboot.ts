@@ -8,7 +8,7 @@ import { toVmSubject } from '@quorate/core/events/event';
 import { findBridgeProblem } from '@quorate/core/networks/nic-options';
 import { hasProcess } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { VmRecord } from '../../resources/definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';

@@ -8,7 +8,7 @@ import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
 import { listMissingFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/vms/firmware';
 import { getOwnedVolumes, VmIdSchema, type VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { CommittingRun } from '../../jobs/job-kind';
 import { listVmUse } from '../../resources/admission/pool-use';
 import { type VmRecord, VmRecordSchema, type VmResource } from '../../resources/definitions/vm';

@@ -6,7 +6,7 @@ import { nameDevices } from '@quorate/core/vms/passthrough';
 import { ComputeNameSchema, hasProcess, nameMemoryVolume, type VmSnapshot, type VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { getDiskLayout, withSnapshotDisks } from '@quorate/core/vms/vm-disks';
-import { z } from 'zod';
+import * as z from 'zod';
 import { mayBeRunning } from '../../resources/admission/usage';
 import { hasLostItsNode } from '../ha/failover';
 import { getRequirements, readPlacementState } from '../placement/placement-state';

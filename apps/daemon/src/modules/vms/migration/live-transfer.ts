@@ -10,7 +10,7 @@ import { describeRelay } from '@quorate/core/vms/migration-report';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { joinStreams } from '@quorate/kit/wire-stream';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import type { JobRun } from '../../jobs/job-kind';
 import type { VmsDeps } from '../state/deps';
 

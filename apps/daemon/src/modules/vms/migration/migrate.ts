@@ -15,7 +15,7 @@ import { withTimeout } from '@quorate/kit/abort';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { randomHex } from '@quorate/kit/ids';
 import { abandonDuringOutage } from '@quorate/kit/outage';
-import { z } from 'zod';
+import * as z from 'zod';
 import { listVmUse } from '../../resources/admission/pool-use';
 import type { PoolUse, VmRecord } from '../../resources/definitions/vm';
 import type { VmsDeps } from '../state/deps';

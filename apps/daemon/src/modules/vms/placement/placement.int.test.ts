@@ -7,7 +7,7 @@ import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
 import { exampleCephState } from '@quorate/core/storage/example-state';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { createResources } from '../../../platform/resources/resource-store';
 import { createVmsStore } from '../../resources/definitions/vm';
 import { createClaimsStore } from '../leases/claims-store';

@@ -7,7 +7,7 @@ import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { getMembershipLabel, toMembershipChange } from '@quorate/core/resources/membership';
 import { DowntimeSchema } from '@quorate/core/vms/downtime';
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   actAs,
   type Operation,

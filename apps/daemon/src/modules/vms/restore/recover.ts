@@ -23,7 +23,7 @@ import {
   VolumeSchema,
 } from '@quorate/core/vms/vm';
 import { findDisk, getAllDisks } from '@quorate/core/vms/vm-disks';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import { commit } from '../../../platform/store/txn';
 import type { StoredVm, VmRecord, VmReport, VmResource } from '../../resources/definitions/vm';

@@ -19,7 +19,7 @@ import { getSlot, getVolumePrefix, type VmSpec, type Volume, VolumeSchema } from
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { findDisk } from '@quorate/core/vms/vm-disks';
 import { randomHex } from '@quorate/kit/ids';
-import { z } from 'zod';
+import * as z from 'zod';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { CommittingRun, JobRun } from '../../jobs/job-kind';
 import type { VmRecord } from '../../resources/definitions/vm';

@@ -7,7 +7,7 @@ import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { type Hold, reviewCodec, reviewUnchanged } from '../../../platform/restore-hold';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import { countChanges, type RecordChange, toListedChange } from '../../cluster-backups/review/change-list';

@@ -8,7 +8,7 @@ import { MAX_CHANGED_VMS, vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import { z } from 'zod';
+import * as z from 'zod';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import { createProjectsStore } from '../../resources/definitions/project';
 import type { StoredVm } from '../../resources/definitions/vm';

@@ -6,7 +6,7 @@
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/vms/task-kinds';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { CommittingRun, JobRun, UndoRun } from '../../jobs/job-kind';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
 import type { TaskPayload } from '../../resources/vm-job';

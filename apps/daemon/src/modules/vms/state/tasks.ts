@@ -14,7 +14,7 @@ import { getVmUsage } from '@quorate/core/projects/project-limits';
 import { requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/vms/task-kinds';
 import type { VmSpec } from '@quorate/core/vms/vm';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { type AuditedMutationContext, commit, type Txn } from '../../../platform/store/txn';
 import type { JobRun } from '../../jobs/job-kind';
 import { listPlannedUse } from '../../resources/admission/pool-use';

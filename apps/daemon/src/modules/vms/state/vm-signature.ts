@@ -5,7 +5,7 @@ import { MAX_FORMER_SIGNATURES, type SignedVm } from '@quorate/core/vms/signed-v
 import { VmSpecSchema } from '@quorate/core/vms/vm';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import { z } from 'zod';
+import * as z from 'zod';
 import { SeedDigestsSchema } from '../../resources/definitions/seed-digests';
 import type { VmRecord } from '../../resources/definitions/vm';
 

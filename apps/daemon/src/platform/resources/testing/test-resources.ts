@@ -5,7 +5,7 @@ import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { silentLogger } from '@quorate/kit/logger';
 import { onTestFinished } from 'vitest';
-import { z } from 'zod';
+import * as z from 'zod';
 import { keysForResource } from '../../store/keys';
 import { createResources, ProjectRecordSchema, type ResourceDefinition } from '../resource-store';
 

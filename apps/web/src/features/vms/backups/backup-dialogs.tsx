@@ -6,7 +6,7 @@ import type { VmBackup, VmBackupTask } from '@quorate/core/api/vm-backups';
 import { CopyVmBackupInputSchema, TakeVmBackupInputSchema } from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
 import { Archive, Copy, Trash2 } from 'lucide-react';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { ConfirmDialog } from '../../../components/confirm-dialog';
 import { FormCheckbox } from '../../../components/form/fields';
 import { FormDialog } from '../../../components/form/form-dialog';

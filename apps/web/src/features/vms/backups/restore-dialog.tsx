@@ -9,7 +9,7 @@ import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { useQuery } from '@tanstack/react-query';
 import { ArchiveRestore, FolderSearch } from 'lucide-react';
 import { type ComponentProps, useId, useState } from 'react';
-import type { z } from 'zod';
+import type * as z from 'zod';
 import { ActionDialog } from '../../../components/action-dialog';
 import { ComputeFailure, JobNotice, vmPagePath } from '../../../components/compute-components';
 import { ReadFailure } from '../../../components/failure-notice';

@@ -1,7 +1,7 @@
 /** The `backup.fetch` job downloads a snapshot from the object store to the replica that runs the job. */
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { formatBytes } from '@quorate/core/text/format';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type DeclaredJobKind, defineJobKind } from '../../../jobs/job-kind';
 
 type FetchKindDeps = {

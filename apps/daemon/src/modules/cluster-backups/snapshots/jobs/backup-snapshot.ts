@@ -1,7 +1,7 @@
 /** The `backup.snapshot` job saves a snapshot of the local etcd member in the replica's backup directory. */
 import type { Manifest } from '@quorate/core/cluster-backups/snapshots/manifest';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type DeclaredJobKind, defineJobKind } from '../../../jobs/job-kind';
 
 export const BackupSnapshotSchema = z.strictObject({

@@ -2,7 +2,7 @@
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { isVerified, type Verification } from '@quorate/core/cluster-backups/snapshots/verification';
 import { formatElapsed } from '@quorate/core/text/format';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type DeclaredJobKind, defineJobKind } from '../../../jobs/job-kind';
 
 const TIMEOUT_MS = 60 * 60_000;

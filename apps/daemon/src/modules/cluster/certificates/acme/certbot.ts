@@ -13,7 +13,7 @@ import type { ExternalPass } from '@quorate/kit/external-gate';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { readTlsFiles } from '@quorate/pki/tls-files';
 import type { KeyAndCert } from '@quorate/pki/types';
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   type AcmeOrder,
   CERTBOT_CERTIFICATE,

@@ -10,7 +10,7 @@ import type { Certificate } from '@quorate/core/api/certificates';
 import type { AcmeHealth } from '@quorate/core/health/health-view';
 import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { describeCertificate } from '@quorate/pki/describe-certificates';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../../../platform/context';
 import { requireCipher } from './settings';
 import { ACME_CONTEXTS } from './store';

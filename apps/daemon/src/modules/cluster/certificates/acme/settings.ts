@@ -7,7 +7,7 @@ import type { AcmeSettings } from '@quorate/core/api/acme';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { splitPemCertificates } from '@quorate/pki/chain';
 import type { SecretCipher } from '@quorate/pki/secret-cipher';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServiceContext } from '../../../../platform/context';
 import { ACME_CONTEXTS } from './store';
 

@@ -5,7 +5,7 @@
  */
 import { formatBytes } from '@quorate/core/text/format';
 import type { EtcdClient } from '@quorate/etcd/api';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type DeclaredJobKind, defineJobKind } from '../../../jobs/job-kind';
 
 /**

@@ -1,7 +1,7 @@
 /** The job `maintenance.defragment`, with which a schedule starts the defragmentation of all members. */
 
 import type { Task } from '@quorate/core/api/tasks';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type DeclaredJobKind, defineJobKind } from '../../../jobs/job-kind';
 
 /** The job ends once the operation has started. Its result names the task. */
