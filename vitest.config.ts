@@ -7,8 +7,6 @@
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type Plugin } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { programOptions } from './apps/daemon/bundle-options.mjs';
-import { smallProgramsForVite } from './apps/daemon/small-programs.mjs';
 import { applyMutation } from './scripts/lib/mutations.mjs';
 
 const alwaysExcluded = [
@@ -29,7 +27,7 @@ const mutation = process.env['TEST_MUTATION'];
 const mutationPlugin: Plugin | undefined = mutation
   ? { name: 'mutation', enforce: 'pre', transform: (source, id) => applyMutation(mutation, id, source) }
   : undefined;
-const plugins = [smallProgramsForVite(programOptions), mutationPlugin];
+const plugins = [mutationPlugin];
 const minuteMs = 60_000;
 /** The timeout of `expect.poll`. The default of one second is too short on a busy host. */
 const expectOptions = { poll: { timeout: 15_000 } };

@@ -6,8 +6,8 @@ import { applyMutation, mutations } from '../scripts/lib/mutations.mjs';
 import { root } from '../scripts/lib/paths.mjs';
 
 const sourceDir = join(import.meta.dirname, 'src');
-/** Code that no simulation loads: the programs of threads, and the clients for object stores and email. */
-const unusedCode = /\?program$|^(@aws-sdk\/|nodemailer$)/;
+/** Code that no simulation loads: the clients for object stores and email. */
+const unusedCode = /^(@aws-sdk\/|nodemailer$)/;
 
 /**
  * Builds the simulator in a directory of its own, which the caller must remove.

@@ -20,7 +20,7 @@ const lazyBuiltinsPlugin = {
   },
 };
 
-const plugins = [...bundleOptions.plugins, lazyBuiltinsPlugin];
+const plugins = [lazyBuiltinsPlugin];
 const outfile = 'dist/quorate.mjs';
 await build({ ...bundleOptions, plugins, entryPoints: ['src/main.ts'], outfile, sourcemap: 'linked' });
 chmodSync(outfile, 0o755);

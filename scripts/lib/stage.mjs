@@ -32,10 +32,11 @@ const units = [
  * @param {Record<string, object[]>} software The result of `listProgramSoftware`.
  */
 export function stageProgram(dir, build, software) {
-  mkdirSync(dir, { recursive: true });
+  mkdirSync(join(dir, 'lib'), { recursive: true });
   const built = join(root, 'apps/daemon/dist');
-  for (const file of readdirSync(built).filter((entry) => !entry.endsWith('.map')))
-    copyFileSync(join(built, file), join(dir, file));
+  // The directory can also contain files of other builds, because the build cache only adds files to it.
+  const { files } = JSON.parse(readFileSync(join(built, 'quorated.json'), 'utf8'));
+  for (const file of ['quorated.mjs', 'quorated.json', ...files]) copyFileSync(join(built, file), join(dir, file));
   for (const file of ['quorate.mjs', 'quorate-client.tgz'])
     copyFileSync(join(root, 'apps/cli/dist', file), join(dir, file));
   cpSync(join(root, 'apps/web/out'), join(dir, 'web'), { recursive: true });

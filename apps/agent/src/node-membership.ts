@@ -30,7 +30,7 @@ import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import * as z from 'zod';
 import type { AgentContext } from './context';
 import type { Membership } from './dialer';
-import { getHostFacts } from './run-agent';
+import { getHostFacts } from './host-facts';
 
 // @stored node/node.json
 export const NodeIdentitySchema = z.object({

@@ -1,15 +1,14 @@
 /** Starts an agent: first its services, and then its links to the replicas and its heartbeat. */
 
-import { availableParallelism, freemem, totalmem } from 'node:os';
+import { freemem } from 'node:os';
 import type { LogQuery, ReadLogOutput } from '@quorate/core/api/diagnostics';
 import { nodeLogCall } from '@quorate/core/api/diagnostics';
 import { hostRelayCall } from '@quorate/core/api/host-service';
 import type { Config } from '@quorate/core/config/schema';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { nodeAddressCall } from '@quorate/core/hosts/network/report';
-import { MAX_NODE_ADDRESSES, type NodeFacts } from '@quorate/core/nodes/node';
+import { MAX_NODE_ADDRESSES } from '@quorate/core/nodes/node';
 import { nodeCalls, nodeRequests } from '@quorate/core/nodes/node-wire';
-import { QUORATE_VERSION } from '@quorate/core/version';
 import { freeBytes } from '@quorate/host/disk';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
 import { callHostService } from '@quorate/host/service/socket';
@@ -21,6 +20,7 @@ import type { AgentContext } from './context';
 import { createDialer, type Membership } from './dialer';
 import { createDispatcher } from './dispatcher';
 import { registerEvacuation } from './evacuation';
+import { getHostFacts } from './host-facts';
 import { startLinkProbes } from './link-probes/service';
 import { serveLocalSocket } from './local-socket';
 import { getForwardingFacts } from './networks/forward-ports';
@@ -28,16 +28,6 @@ import { startServices } from './services';
 import { watchStorageMemory } from './storage-memory';
 
 type BaseContext = Omit<AgentContext, 'callReplica' | 'channels' | 'getHost' | 'handle' | 'isRemoved' | 'serve'>;
-
-/** Returns the facts about this host that are known before QEMU is probed. */
-export const getHostFacts = (): NodeFacts => ({
-  cpus: availableParallelism(),
-  memoryBytes: totalmem(),
-  arch: process.arch,
-  accel: null,
-  qemuVersion: null,
-  quorateVersion: QUORATE_VERSION,
-});
 
 export type AgentOptions = {
   readonly config: Config['node'];

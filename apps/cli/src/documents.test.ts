@@ -35,7 +35,7 @@ const withoutActions = (program: Command): Command => {
 };
 const programs = {
   quorate: withoutActions(await createClient(() => async () => undefined, { out: () => undefined })),
-  quorated: withoutActions(createDaemon()),
+  quorated: withoutActions(await createDaemon()),
 };
 const isQuorateProgram = (name: string): name is keyof typeof programs => name in programs;
 

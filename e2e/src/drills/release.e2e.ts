@@ -186,7 +186,7 @@ describe('a release', () => {
       );
     const expected = {
       // The daemon embeds the S3 client in compressed form, so its source maps omit that package.
-      daemon: ['fastify', '@aws-sdk/client-s3', ...listMappedPackages('apps/daemon/dist')],
+      daemon: ['fastify', '@aws-sdk/client-s3', ...listMappedPackages('apps/daemon/dist/lib')],
       cli: ['commander', ...listMappedPackages('apps/cli/dist')],
       client: ['@trpc/client'],
       dashboard: ['react', 'next', 'tailwindcss', '@novnc/novnc', '@fontsource-variable/inter', 'lucide-react'],

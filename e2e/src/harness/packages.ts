@@ -1,7 +1,8 @@
 /**
  * Builds what test hosts install: the packages of this checkout, and copies of them with other version numbers.
  */
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createHash } from 'node:crypto';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { childEnv, repoRoot, testDir } from './paths';
@@ -38,10 +39,7 @@ export const repackWithVersion = async (packages: string, { version, to, etcdDir
   const dir = `${to}.unpacked`;
   mkdirSync(dir, { recursive: true });
   await run('tar', '-xzf', path.join(packages, findArchiveWithNode(packages)), '-C', dir);
-  for (const name of ['quorated-program.js', 'quorate.mjs']) {
-    const file = path.join(dir, 'quorate', name);
-    writeFileSync(file, replaceVersion(readFileSync(file, 'latin1'), version), 'latin1');
-  }
+  editRelease(path.join(dir, 'quorate'), (text) => replaceVersion(text, version));
   cpSync(etcdDir, path.join(dir, 'quorate/runtime/bin'), { recursive: true });
   await run('tar', '--use-compress-program=gzip -1', '-cf', to, '-C', dir, 'quorate');
   rmSync(dir, { recursive: true });
@@ -60,15 +58,30 @@ export const repackDebs = async (packages: string, { version, to, etcdDir }: Rep
         .replace(/^Version: .*/m, `Version: ${version}`)
         .replace(/^(Quorate-Etcd-Version:) [\d.]+$/m, `$1 ${path.basename(etcdDir)}`),
     );
-    if (name === 'quorate')
-      for (const file of ['quorated-program.js', 'quorate.mjs'])
-        edit(`usr/lib/quorate/${file}`, (text) => replaceVersion(text, version));
+    if (name === 'quorate') editRelease(path.join(dir, 'usr/lib/quorate'), (text) => replaceVersion(text, version));
     else cpSync(etcdDir, path.join(dir, 'usr/lib/quorate-runtime/bin'), { recursive: true });
     await run('dpkg-deb', '-Znone', '--build', dir, path.join(to, `${name}.deb`));
     rmSync(dir, { recursive: true });
   }
 };
 
-/** Changes the version in a bundle. Its quotes can be escaped in the program of the agent, which is a string there. */
-export const replaceVersion = (bundle: string, version: string): string =>
-  bundle.replaceAll(`"${QUORATE_VERSION}"`, `"${version}"`).replaceAll(`\\"${QUORATE_VERSION}\\"`, `\\"${version}\\"`);
+/** Changes the version in the text of a bundled file. */
+export const replaceVersion = (text: string, version: string): string =>
+  text.replaceAll(`"${QUORATE_VERSION}"`, `"${version}"`);
+
+/**
+ * Turns the release in `dir` into another build, by applying `change` to the text of its programs. As in an upgrade,
+ * the files of the daemon get new names, and the previous ones are deleted.
+ */
+export const editRelease = (dir: string, change: (text: string) => string): void => {
+  const read = (file: string): string => readFileSync(path.join(dir, file), 'latin1');
+  const write = (file: string, text: string): void => writeFileSync(path.join(dir, file), text, 'latin1');
+  const manifest = read('quorated.json');
+  const libDir = `lib-${createHash('sha256').update(manifest).digest('hex').slice(0, 8)}`;
+  const { files } = JSON.parse(manifest) as { files: string[] };
+  mkdirSync(path.join(dir, libDir));
+  for (const file of files) write(path.join(libDir, path.basename(file)), change(read(file)));
+  if (existsSync(path.join(dir, 'quorate.mjs'))) write('quorate.mjs', change(read('quorate.mjs')));
+  write('quorated.json', manifest.replaceAll(/"lib[^"/]*\//g, `"${libDir}/`));
+  for (const oldDir of new Set(files.map(path.dirname))) rmSync(path.join(dir, oldDir), { recursive: true });
+};

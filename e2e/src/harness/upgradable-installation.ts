@@ -1,11 +1,11 @@
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { HostOperationPlanSchema } from '@quorate/core/api/host-operations';
 import { type Task, TaskSchema } from '@quorate/core/api/tasks';
 import type { FeatureGate } from '@quorate/core/versions/features';
 import type { Binaries } from './binaries';
 import type { Cluster } from './cluster';
-import { replaceVersion } from './packages';
+import { editRelease, replaceVersion } from './packages';
 import { childEnv, executable, repoRoot, testDir } from './paths';
 import type { Replica } from './replica';
 import { expectSuccess } from './run-command';
@@ -13,6 +13,8 @@ import { StopWaitingError, waitFor } from './wait-for';
 
 /** The exit status with which a daemon asks systemd to restart it with the newly installed binary. */
 const EXIT_RESTART = 75;
+/** The start of the list `featureGates` in the source text of the bundled daemon. */
+const FEATURE_GATES_START = /featureGates: ?\[/;
 
 /**
  * Describes a private copy of the daemon for an upgrade drill. Call `install` before the first replica starts.
@@ -39,18 +41,16 @@ export const createUpgradableInstallation = (name: string) => {
     childEnv,
   };
   const installVersion = (version: string, gate?: FeatureGate): void => {
-    const file = path.join(dir, 'dist/quorated-program.js');
-    const program = replaceVersion(readFileSync(file, 'latin1'), version);
-    writeFileSync(file, gate === undefined ? program : addFeatureGate(program, gate), 'latin1');
+    let hasGate = gate === undefined;
+    editRelease(path.join(dir, 'dist'), (text) =>
+      replaceVersion(text, version).replace(FEATURE_GATES_START, (match) => {
+        hasGate = true;
+        return gate === undefined ? match : `${match}${JSON.stringify(gate)},`;
+      }),
+    );
+    if (!hasGate) throw new Error('the bundled daemon has no list of feature gates');
   };
   return { binaries, install, installDashboard, installVersion, remove };
-};
-
-/** Adds a gate to the list `featureGates` in the source text of the bundled daemon. */
-const addFeatureGate = (program: string, gate: FeatureGate): string => {
-  const listStart = /featureGates: ?\[/;
-  if (!listStart.test(program)) throw new Error('the bundled daemon has no list of feature gates');
-  return program.replace(listStart, (match) => `${match}${JSON.stringify(gate)},`);
 };
 
 /** Starts an upgrade to the installed versions with the CLI, as soon as the plan has no blockers. */

@@ -92,7 +92,7 @@ type ReplicaOptions = { readonly progress: Progress; readonly signal: AbortSigna
 const runReplica = async (cluster: Cluster, { progress, signal, dashboardUrl }: ReplicaOptions): Promise<void> => {
   const replica = cluster.replica(0);
   const run = async (): Promise<void> => {
-    const files = ['quorated.mjs', 'quorated-program.js'].map((name) =>
+    const files = ['quorated.mjs', 'quorated.json'].map((name) =>
       path.join(path.dirname(executable('quorated')), name),
     );
     let build = await hashFiles(files);

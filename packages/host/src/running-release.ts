@@ -32,7 +32,7 @@ const VERSION_TIMEOUT_MS = 20_000;
 /**
  * Records the hash of the running binary. Call this at startup, while the file on disk is still the running one.
  *
- * @param options - `file` is the program's bundle, and `executable` is the entry script that starts it.
+ * @param options - `file` is a file that differs between any two builds, and `executable` is the entry script that starts it.
  */
 export const inspectRunningRelease = async (options: {
   readonly file: string;

@@ -58,11 +58,7 @@ export function createAffectedFinder(modules) {
     const { imports, literals } = parseSource(from, text);
     strings.set(from, literals.map(({ value }) => value).join('\n'));
     for (const { target } of imports.filter(({ typeOnly }) => !typeOnly)) {
-      const imported = resolveImport({
-        from,
-        target: target.replace(/\?program$/, ''),
-        has: (path) => modules.has(path),
-      });
+      const imported = resolveImport({ from, target, has: (path) => modules.has(path) });
       importers.get(imported)?.push(from);
     }
   }

@@ -59,6 +59,7 @@ export const serveReplica = async (
         failpoint,
         hasher: createPasswordHasher({ cost: { ln: 4, r: 8, p: 1 } }),
         agentService,
+        readProgram: (name) => Promise.reject(new Error(`the simulator cannot run the ${name} program`)),
         startRepositoryThread: () => Promise.reject(unmodeled('the repository thread')),
         onJoinFailed: async (error) => note(`the join has failed: ${error.message}`),
       });

@@ -2,42 +2,58 @@
 
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { startTestStore } from '@quorate/host/testing/test-store';
-import { build } from 'esbuild';
+import { build, type Metafile } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { bundleDaemon } from '../../bundle-daemon.mjs';
-import { bundleOptions } from '../../bundle-options.mjs';
+import { bundleDaemon, chunkOptions } from '../../bundle-daemon.mjs';
 
 const TIMEOUT_MS = 60_000;
 
-const bundled: { directory: string; program: string; inputs: readonly string[] } = {
-  directory: '',
-  program: '',
-  inputs: [],
-};
+const bundled = { directory: '', program: '' };
+let metafile: Metafile;
 
 beforeAll(async () => {
   bundled.directory = await mkdtemp(join(tmpdir(), 'quorate-bundle-'));
-  const { executable, inputs } = await bundleDaemon(bundled.directory);
-  bundled.program = executable;
-  bundled.inputs = inputs;
+  ({ executable: bundled.program, metafile } = await bundleDaemon(bundled.directory));
 }, TIMEOUT_MS);
 afterAll(() => rm(bundled.directory, { recursive: true, force: true }));
 
 const run = (...args: readonly string[]) => promisify(execFile)(process.execPath, args, { env: {} });
 
+/** Returns the source files that Node.js loads when it imports the module `entryPoint`. */
+const listLoadedSources = (entryPoint: string): string[] => {
+  const { outputs } = metafile;
+  const chunks = new Set(Object.keys(outputs).filter((file) => outputs[file]?.entryPoint?.endsWith(entryPoint)));
+  expect(chunks.size).toBe(1);
+  for (const chunk of chunks)
+    for (const { kind, path } of outputs[chunk]?.imports ?? []) if (kind === 'import-statement') chunks.add(path);
+  return [...chunks].flatMap((chunk) =>
+    Object.entries(outputs[chunk]?.inputs ?? {}).flatMap(([file, { bytesInOutput }]) => (bytesInOutput ? [file] : [])),
+  );
+};
+
 describe('the daemon bundle', () => {
-  it('runs from a copy of its own files and prints no warnings', { timeout: TIMEOUT_MS }, async () => {
-    const elsewhere = join(bundled.directory, 'elsewhere');
-    await mkdir(elsewhere);
-    for (const file of ['quorated.mjs', 'quorated-program.js', 'package.json'])
-      await copyFile(join(bundled.directory, file), join(elsewhere, file));
-    const { stdout, stderr } = await run(join(elsewhere, 'quorated.mjs'), '--version');
+  it.each([
+    ['serve', /@aws-sdk|nodemailer|node-forge|zod\/v4\/locales\/(?!en\.)|agent\/src\/run-agent/],
+    ['agent', /node_modules\/fastify|@trpc\/server|@bufbuild/],
+    ['init', /node_modules\/fastify|@bufbuild|agent\/src\/run-agent/],
+    ['program', /node_modules\/zod/],
+  ])('keeps unused code out of cli/%s.ts', (name, unused) => {
+    expect(listLoadedSources(`src/cli/${name}.ts`).filter((file) => unused.test(file))).toEqual([]);
+  });
+
+  it('starts no chunk with a CommonJS module, whose named exports would be undefined', () => {
+    const entryPoints = Object.values(metafile.outputs).flatMap(({ entryPoint }) => entryPoint ?? []);
+    expect(entryPoints.filter((file) => metafile.inputs[file]?.format !== 'esm')).toEqual([]);
+  });
+
+  it('prints its version without warnings', { timeout: TIMEOUT_MS }, async () => {
+    const { stdout, stderr } = await run(bundled.program, '--version');
     expect(stdout).toMatch(/^\d+\.\d+\.\d+\n$/);
     expect(stderr).toBe('');
   });
@@ -54,13 +70,12 @@ describe('the daemon bundle', () => {
     expect(await readFile(certFile, 'utf8')).toContain('BEGIN CERTIFICATE');
   });
 
-  it('reaches an object store through the lazily loaded AWS SDK, which is embedded only in compressed form', {
+  it('reaches an object store through the lazily loaded AWS SDK', {
     timeout: TIMEOUT_MS,
   }, async () => {
-    expect(bundled.inputs.filter((input) => /node_modules\/@(?:aws-sdk|smithy)\//.test(input))).toEqual([]);
     const store = await startTestStore({ address: '127.0.105.8', bucket: 'packed' });
     try {
-      const program = join(bundled.directory, 'object-store.mjs');
+      const program = join(bundled.directory, 'object-store');
       const storeOptions = {
         endpoint: store.endpoint,
         bucket: 'packed',
@@ -78,8 +93,8 @@ describe('the daemon bundle', () => {
         await objects.putStream('multipart', stream, { pace: async () => undefined, signal });
         console.log(await objects.getText('a/b', signal), (await objects.list('a/', signal)).length, await objects.getText('a/c', signal));
         objects.close();`;
-      await build({ ...bundleOptions, stdin: { contents, resolveDir: import.meta.dirname }, outfile: program });
-      expect((await run('--no-warnings', program)).stdout).toBe('as it was 1 null\n');
+      await build({ ...chunkOptions, stdin: { contents, resolveDir: import.meta.dirname }, outdir: program });
+      expect((await run(join(program, 'stdin.mjs'))).stdout).toBe('as it was 1 null\n');
     } finally {
       await store.stop();
     }

@@ -1,4 +1,4 @@
-/** `quorated host-service` runs the service that manages this host. This file is also the entry point of its bundle. */
+/** `quorated host-service` runs the service that manages this host. */
 import { resolve } from 'node:path';
 import { HOST_SERVICE_DIRS } from '@quorate/core/config/host-schema';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -7,7 +7,7 @@ import { readEnvironment } from '@quorate/kit/environment';
 import { createLogger } from '@quorate/kit/logger';
 import { Command } from 'commander';
 import { withInterruptSignal } from './interrupt';
-import { parseAndRun, runCommand } from './print-error';
+import { runCommand } from './print-error';
 
 type Options = { readonly stateDir: string; readonly runDir: string };
 
@@ -20,10 +20,6 @@ export const hostServiceCommand = (): Command =>
     .option('--run-dir <dir>', 'directory for the socket', HOST_SERVICE_DIRS.run)
     .addHelpText('after', '\nExample:\n  sudo quorated host-service')
     .action((options: Options) => runCommand(() => run(options)));
-
-/** Runs the command line `args`, which starts with the command's name. `main.ts` calls this function. */
-export const runProgram = (args: readonly string[]): Promise<void> =>
-  parseAndRun(new Command('quorated').addCommand(hostServiceCommand()), args);
 
 const run = async ({ stateDir, runDir }: Options): Promise<void> => {
   if (process.getuid?.() !== 0)

@@ -1,12 +1,12 @@
 /** Installs the programs of overlay networks, and enables `quorate-network.service`. */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { join } from 'node:path';
 import { NETWORK_UNIT, systemctl, unitState } from '@quorate/host/systemd';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
 import { type QemuHost, runApt } from './install-qemu';
+import { RELEASE_DIR } from './release';
 
 /** The Debian package of each program. Unlike dnsmasq, the package dnsmasq-base starts no system service. */
 const PACKAGES = {
@@ -26,8 +26,7 @@ const PACKAGES = {
  * @throws AppError `UNSUPPORTED` if the unit cannot be enabled or started.
  */
 export const enableNetworkService = async (host: QemuHost): Promise<void> => {
-  const releaseDir = dirname(fileURLToPath(import.meta.url));
-  if (!host.isRoot || !existsSync(join(releaseDir, NETWORK_UNIT)) || (await unitState()) === 'absent')
+  if (!host.isRoot || !existsSync(join(RELEASE_DIR, NETWORK_UNIT)) || (await unitState()) === 'absent')
     return host.write(
       'For overlay networks, run "quorated network-service" as root and set node.network.service_dir.\n',
     );
@@ -41,7 +40,7 @@ export const enableNetworkService = async (host: QemuHost): Promise<void> => {
     );
     installed.push(...(await installMissing(host, { 'wireguard-go': 'wireguard-go' })));
   }
-  if ((await unitState({ unit: NETWORK_UNIT })) === 'absent') await installUnit(releaseDir);
+  if ((await unitState({ unit: NETWORK_UNIT })) === 'absent') await installUnit(RELEASE_DIR);
   await systemctl('enable', '--quiet', NETWORK_UNIT);
   await systemctl(installed.length > 0 ? 'restart' : 'start', NETWORK_UNIT);
   host.write(`${NETWORK_UNIT} is running\n`);

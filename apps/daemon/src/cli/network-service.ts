@@ -1,4 +1,4 @@
-/** `quorated network-service` runs a node's network service. This file is also the entry point of its own bundle. */
+/** `quorated network-service` runs a node's network service. */
 import { resolve } from 'node:path';
 import { NETWORK_SERVICE_DIRS } from '@quorate/core/config/node-network-schema';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -7,7 +7,7 @@ import { readEnvironment } from '@quorate/kit/environment';
 import { createLogger } from '@quorate/kit/logger';
 import { Command } from 'commander';
 import { withInterruptSignal } from './interrupt';
-import { parseAndRun, runCommand } from './print-error';
+import { runCommand } from './print-error';
 
 type Options = { readonly stateDir: string; readonly runDir: string; readonly teardown?: boolean };
 
@@ -21,10 +21,6 @@ export const networkServiceCommand = (): Command =>
     .option('--teardown', "remove the networks of a stopped service and exit (stop the node's VMs first)")
     .addHelpText('after', '\nExample:\n  sudo quorated network-service')
     .action((options: Options) => runCommand(() => run(options)));
-
-/** Runs the command line `args`, which starts with the command's name. `main.ts` calls this function. */
-export const runProgram = (args: readonly string[]): Promise<void> =>
-  parseAndRun(new Command('quorated').addCommand(networkServiceCommand()), args);
 
 const run = async ({ stateDir, runDir, teardown = false }: Options): Promise<void> => {
   if (process.getuid?.() !== 0)

@@ -21,7 +21,7 @@ import { createClusterCa } from '@quorate/pki/ca';
 import { createLeaf } from '@quorate/pki/leaf';
 import { build } from 'esbuild';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { bundleOptions } from '../../bundle-options.mjs';
+import { chunkOptions } from '../../bundle-daemon.mjs';
 import type { Targets } from './testing/outbound-clients';
 
 const TIMEOUT_MS = 120_000;
@@ -84,9 +84,9 @@ beforeAll(async () => {
   const contents =
     "import { runClients } from './testing/outbound-clients'; await runClients(JSON.parse(process.argv[2]));";
   await build({
-    ...bundleOptions,
+    ...chunkOptions,
     stdin: { contents, resolveDir: import.meta.dirname },
-    outfile: join(directory, 'clients.mjs'),
+    outdir: directory,
   });
 }, TIMEOUT_MS);
 afterAll(async () => {
@@ -109,7 +109,7 @@ const runClients = async (
     caPem: null,
     ...changes,
   };
-  const args = [join(directory, 'clients.mjs'), JSON.stringify(targets)];
+  const args = [join(directory, 'stdin.mjs'), JSON.stringify(targets)];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env: env as NodeJS.ProcessEnv });
   expect(stdout + stderr).not.toContain(PASSWORD);
   return JSON.parse(stdout);

@@ -1,7 +1,7 @@
 // `quorated serve` runs the replica in the foreground. This file handles signals, systemd notifications and restarts.
 
 import { existsSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { resolve } from 'node:path';
 import { isWaitingStep, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/startup-steps';
 import { type AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
@@ -30,6 +30,7 @@ import { agentUnit, canUseAgentUnit, createAgentChild } from './agent-service';
 import { writeLastError } from './last-error';
 import { type ConfigOptions, loadConfigFromOptions } from './options';
 import { describeError } from './print-error';
+import { MANIFEST_FILE, RELEASE_DIR, readProgram } from './release';
 
 /**
  * Runs the replica until it stops. A restart, for example after `quorated join`, reloads the configuration within the
@@ -237,6 +238,7 @@ type ProcessOptions = Required<
     | 'programDir'
     | 'failpoint'
     | 'program'
+    | 'readProgram'
     | 'onSetupSecret'
     | 'startRepositoryThread'
   >
@@ -249,15 +251,16 @@ const describeProcess = async (env: Environment): Promise<ProcessOptions> => ({
   dashboardDir: findDashboard(),
   // An installation has the CLI next to the daemon, and a checkout has it in the CLI's workspace.
   downloadsDir: resolveFromBundle(existsSync(resolveFromBundle('./quorate.mjs')) ? '.' : '../../cli/dist'),
-  programDir: resolveFromBundle('.'),
+  programDir: RELEASE_DIR,
   failpoint: createFailpoint(env.QUORATE_FAILPOINT ?? null),
   program: await inspectRunningRelease({
-    file: fileURLToPath(import.meta.url),
+    file: MANIFEST_FILE,
     executable: process.argv[1] ?? '',
     env,
   }),
   onSetupSecret: printSetupSecret,
-  startRepositoryThread: (settings) => startRepositoryThread(settings, env),
+  readProgram,
+  startRepositoryThread: (settings) => startRepositoryThread(settings, { env, readProgram }),
 });
 
 /**
@@ -295,4 +298,4 @@ const findDashboard = (): string | null => {
   return existsSync(resolveFromBundle('../../web/package.json')) ? resolveFromBundle('../../web/out') : null;
 };
 
-const resolveFromBundle = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+const resolveFromBundle = (path: string): string => resolve(RELEASE_DIR, path);

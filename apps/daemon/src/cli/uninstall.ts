@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
 import { rm, rmdir } from 'node:fs/promises';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { HOST_SERVICE_DIRS } from '@quorate/core/config/host-schema';
 import { NETWORK_SERVICE_DIRS } from '@quorate/core/config/node-network-schema';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -11,6 +10,7 @@ import { Command } from 'commander';
 import { resolvePaths } from '../config/paths';
 import { type ConfigOptions, loadConfigFromOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
+import { RELEASE_DIR } from './release';
 
 const UNITS = [
   'quorated',
@@ -48,10 +48,9 @@ export const uninstallCommand = (): Command =>
     .action((options: UninstallOptions) => runCommand(() => uninstall(options)));
 
 const uninstall = async (options: UninstallOptions): Promise<void> => {
-  const releaseDir = path.dirname(fileURLToPath(import.meta.url));
-  if (releaseDir !== PROGRAM_DIR || (await isPackageInstalled('quorate')))
+  if (RELEASE_DIR !== PROGRAM_DIR || (await isPackageInstalled('quorate')))
     throw new AppError('UNSUPPORTED', {
-      message: `the Quorate installation in ${releaseDir} was not created by install.sh`,
+      message: `the Quorate installation in ${RELEASE_DIR} was not created by install.sh`,
       hint: 'For a Debian package, run "apt-get remove quorate", or "apt-get purge quorate" to also delete the data. Otherwise, delete the files manually.',
     });
   if (options.purge === true && options.yes !== true)

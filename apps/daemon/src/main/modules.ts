@@ -72,7 +72,7 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
       lines: runLog.lines,
       requireReplaceableData: (options) => requireNoClusterMembership(paths, options),
     },
-    loadHistoryProgram: async () => (await import('../modules/cluster/history/store-program.ts?program')).program,
+    loadHistoryProgram: () => context.readProgram('history'),
     canServeInstaller: () => canServePackage(context.programDir),
     mayRestart: () => requireRestartable(paths, systemClock.now()),
     kitStorage: createKitStorageReader(context),
@@ -131,7 +131,7 @@ export const startModules = (
     listVmsRestoringFrom: (location, signal) => listVmsRestoringFrom(context.resources, location, signal),
   });
   const cpu = createCpuLimiter({ clock: context.clock, getProject: createProjectFinder(context) });
-  const loadProgram = async () => (await import('./parser-program.ts?program')).program;
+  const loadProgram = () => context.readProgram('parser');
   const parsing = createParsing({ clock: context.clock, signal: context.signal, cpu, loadProgram });
   const guests = startGuestModules(context, {
     cluster: modules.cluster,

@@ -26,6 +26,9 @@ import type { AgentService } from './replica-agent';
  */
 export type SetupNotice = { readonly secret: string; readonly file: string; readonly publicUrl: string | null };
 
+/** The programs that the daemon runs in threads and helper processes. */
+export type ProgramName = 'history' | 'parser' | 'repository';
+
 /** The configuration and external dependencies of one run of a replica. */
 export type RunOptions = {
   readonly config: Config;
@@ -50,6 +53,8 @@ export type RunOptions = {
   readonly failpoint: Failpoint;
   /** Starts and stops the process of this host's node agent, according to `node.enabled`. */
   readonly agentService: AgentService;
+  /** Returns the text of a program, which is a CommonJS script from the running release. */
+  readonly readProgram: (name: ProgramName) => Promise<string>;
   /** Starts the thread in which this replica maintains and serves the repositories of VM backups. */
   readonly startRepositoryThread: StartRepositoryThread;
   /** The release that this process runs. */

@@ -108,6 +108,8 @@ export const createApp = (options: AppOptions): App => {
       return server;
     },
     logger: false,
+    // zod validates all input. Without compilers, Fastify would load its own for JSON Schema.
+    schemaController: { compilersFactory: { buildValidator: rejectJsonSchema, buildSerializer: rejectJsonSchema } },
     bodyLimit: BODY_LIMIT_BYTES,
     // A tRPC batch names all of its procedures in one path parameter, which exceeds the default of 100 characters.
     routerOptions: { maxParamLength: 1_024 },
@@ -287,3 +289,7 @@ declare module 'fastify' {
     isHealthCheck?: boolean;
   }
 }
+
+const rejectJsonSchema = (): never => {
+  throw new Error('routes must not have JSON schemas');
+};

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { requestJson } from '@quorate/kit/http-json';
@@ -20,6 +20,8 @@ export type CommandResult = { readonly code: number | null; readonly stdout: str
 export type QuoratedHarness = {
   /** A temporary directory for the test's files. */
   readonly directory: string;
+  /** The directory of the built `quorated`. */
+  readonly releaseDir: string;
   /** The path of the `quorate` executable. */
   readonly quorate: string;
   /** Runs a command until it exits. */
@@ -28,8 +30,8 @@ export type QuoratedHarness = {
   readonly feed: (input: string, ...args: readonly string[]) => Promise<CommandResult>;
   /** Runs a command in a pseudo-terminal and types `typed`. The result's `stdout` contains both output streams. */
   readonly type: (typed: string, ...args: readonly string[]) => Promise<CommandResult>;
-  /** Starts `quorated serve` and returns without waiting for it to be ready. */
-  readonly serve: (configFile: string, env?: Readonly<Record<string, string>>) => Daemon;
+  /** Starts `quorated serve`, by default from the build, and returns without waiting for it to be ready. */
+  readonly serve: (configFile: string, env?: Readonly<Record<string, string>>, executable?: string) => Daemon;
   /** Kills all started processes and deletes the directory. */
   readonly remove: () => Promise<void>;
 };
@@ -64,6 +66,7 @@ export const createQuoratedHarness = async (): Promise<QuoratedHarness> => {
   };
   return {
     directory,
+    releaseDir: dirname(built.quorated),
     quorate: built.quorate,
     run: (...args) => waitForResult(start(args)),
     feed: (input, ...args) => waitForResult(start(args, input)),
@@ -71,7 +74,8 @@ export const createQuoratedHarness = async (): Promise<QuoratedHarness> => {
       waitForResult(
         launch(['script', '-qec', [...program, ...args].map((part) => `'${part}'`).join(' '), '/dev/null'], typed),
       ),
-    serve: (configFile, env) => createDaemon(launch([...program, 'serve', '--config', configFile], undefined, env)),
+    serve: (configFile, env, executable = built.quorated) =>
+      createDaemon(launch([process.execPath, executable, 'serve', '--config', configFile], undefined, env)),
     remove: async () => {
       for (const child of [...running]) {
         child.kill('SIGKILL');

@@ -16,6 +16,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { resolvePaths } from '../../config/paths';
 import { createPasswordHasher } from '../../modules/access/users/password-hash';
+import { readProgram } from '../../platform/testing/bundle-program';
 import type { AgentService } from '../replica-agent';
 import { startRepositoryThread } from '../repository-thread';
 import type { RunOptions } from '../run-options';
@@ -153,7 +154,8 @@ export const createLocalReplica = async (address: string, name: string): Promise
       programDir: '/nowhere',
       failpoint: () => undefined,
       agentService,
-      startRepositoryThread: (settings) => startRepositoryThread(settings, {}),
+      readProgram,
+      startRepositoryThread: (settings) => startRepositoryThread(settings, { env: {}, readProgram }),
       program: unchangedRelease,
       hasher: createPasswordHasher({ cost: { ln: 4, r: 8, p: 1 } }),
       onJoinFailed: async (error) => void joinFailures.push(error),

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { BudgetOverrides } from '@quorate/core/projects/budgets';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createCpuLimiter } from '../budgets/cpu-limiter';
+import { bundleProgram } from '../testing/bundle-program';
 import { createParsing } from './service';
 import { testParser } from './testing/test-parser';
 
@@ -19,7 +20,7 @@ const start = (budgets: BudgetOverrides = {}, timeoutMs = 60_000) => {
     clock,
     cpu,
     signal: stop.signal,
-    loadProgram: async () => (await import('./testing/test-program.ts?program')).program,
+    loadProgram: () => bundleProgram(`${import.meta.dirname}/testing/test-program.ts`),
     limits: { processes: 1, timeoutMs, heapMiB: 64 },
   });
   return { cpu, time, open: (caller = ADA) => parsing.open(caller, stop.signal) };

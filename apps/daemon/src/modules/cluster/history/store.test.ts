@@ -7,6 +7,7 @@ import type { HistoryRow } from '@quorate/core/history/wire';
 import { silentLogger } from '@quorate/kit/logger';
 import { addSample, createSummary } from '@quorate/kit/metric-summary';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { readProgram } from '../../../platform/testing/bundle-program';
 import { fillGaps, type HistoryPeer } from './fill-gaps';
 import { hasSqlite } from './sqlite';
 import { createHistoryStore, getGrowthBytes, type StoreOperations } from './store';
@@ -218,7 +219,7 @@ describe.runIf(hasSqlite())('the history store', () => {
 
   it('runs in a thread, keeps its data over a restart, and reports a failing disk as an error', async () => {
     const directory = join(createDirectory(), 'history');
-    const loadProgram = async () => (await import('./store-program.ts?program')).program;
+    const loadProgram = () => readProgram('history');
     const start = () => createStoreThread({ directory, maxBytes: 2 ** 30 }, { logger: silentLogger, loadProgram });
     const first = start();
     writeFileSync(directory, '');
