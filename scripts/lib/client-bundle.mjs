@@ -19,6 +19,10 @@ export async function bundleClient(outfile) {
     platform: 'node',
     target: 'node20',
     format: 'esm',
+    // `ws` is CommonJS, and requires only modules of Node.js once its native add-ons are disabled. Unlike
+    // `createRequire`, this needs no `import.meta`, so an application can bundle the library in any format.
+    banner: { js: 'const require = process.getBuiltinModule;' },
+    define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
     legalComments: 'none',
     logLevel: 'error',
     metafile: true,

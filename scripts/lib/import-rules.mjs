@@ -123,8 +123,8 @@ function checkExternalImport({ path, location }, { target, names, typeOnly }) {
     return "write import * as z from 'zod', so that bundles omit the unused parts of zod";
   }
   if (location.isTest || ['web', 'e2e'].includes(location.workspace)) return undefined;
-  // These two packages also run in the browser.
-  if (['core', 'client'].includes(location.workspace)) {
+  // These two packages also run in the browser, except for one entry point.
+  if (['core', 'client'].includes(location.workspace) && path !== 'packages/client/src/node-client.ts') {
     if (isBuiltin(target)) return `${location.workspace} must not import Node.js built-in modules`;
     if (/^react(?:$|[-/])/.test(target)) return `${location.workspace} must not import React`;
   }

@@ -4,7 +4,7 @@
  */
 import { readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { createQuorateClient } from '@quorate/client/quorate-client';
+import { createNodeClient } from '@quorate/client/node-client';
 import { DebugBundleSchema, HostsOutputSchema, TrendsOutputSchema } from '@quorate/core/api/diagnostics';
 import { GetKvOutputSchema, type KvMessage, PutKvOutputSchema } from '@quorate/core/api/kv';
 import type { AppRouter } from '@quorate/daemon/router';
@@ -24,7 +24,7 @@ describe('the key-value store and diagnostics', () => {
     getCluster().replica(index).call({ path: urlPath, token: getCluster().adminToken() });
   const clientAt = (first: number) => {
     const endpoints = [0, 1, 2].map((step) => getCluster().replica((first + step) % 3).publicUrl);
-    return createQuorateClient<AppRouter>({ endpoints, credentials: getCluster().adminToken() }).api;
+    return createNodeClient<AppRouter>({ endpoints, credentials: getCluster().adminToken() }).api;
   };
 
   it('reads a write immediately on another replica, and rejects a stale version', async () => {

@@ -1,7 +1,7 @@
 /** Sends random gets, puts, compare-and-sets and deletions to all replicas, and records their history. */
 import { randomInt, randomUUID } from 'node:crypto';
 import { toClientError } from '@quorate/client/client-error';
-import { createQuorateClient } from '@quorate/client/quorate-client';
+import { createNodeClient } from '@quorate/client/node-client';
 import { isMaybeAppliedError } from '@quorate/client/unknown-outcome';
 import { GetKvOutputSchema, PutKvOutputSchema } from '@quorate/core/api/kv';
 import { ProblemSchema } from '@quorate/core/errors/problem';
@@ -33,10 +33,10 @@ export type KvOperation = {
   readonly endMs: number;
 };
 
-type KvApi = ReturnType<typeof createQuorateClient<AppRouter>>['api']['kv'];
+type KvApi = ReturnType<typeof createNodeClient<AppRouter>>['api']['kv'];
 
 const CALLERS = 6;
-/** The number of calls that a client makes at the same time, so that the library combines them in one request. */
+/** The number of calls that a client makes at the same time, so that they share a commit. */
 const CALLS_PER_BURST = 3;
 const KEYS = 4;
 const CHECK_OUTCOME = { forMs: 120_000, onStart: () => undefined };
@@ -48,7 +48,7 @@ const MAX_UNKNOWN_PER_KEY = 2;
 /**
  * Starts the callers. Most callers retry a write on the next replica, with the same idempotency key, until they know
  * its outcome. Every third caller sends its writes once and without a key. Failed reads are not recorded.
- * In addition, one instance of the client library for each replica sends combined requests and releases its keys.
+ * In addition, one instance of the client library for each replica sends calls on its WebSocket and releases its keys.
  */
 export const startKvOperations = (cluster: Pick<Cluster, 'replicas' | 'replica' | 'adminToken'>) => {
   const token = cluster.adminToken();
@@ -93,7 +93,7 @@ export const startKvOperations = (cluster: Pick<Cluster, 'replicas' | 'replica' 
     const { signal } = stopping;
     // A client never fails back, so each set of keys gets a new client.
     while (!signal.aborted) {
-      const { kv } = createQuorateClient<AppRouter>({ endpoints, credentials: token }).api;
+      const { kv } = createNodeClient<AppRouter>({ endpoints, credentials: token }).api;
       const callOnce = () => record((key, request) => callLibrary(kv, { key, request }, signal));
       const ownKeySet = keySet;
       while (keySet === ownKeySet && !signal.aborted)

@@ -3,8 +3,7 @@
  * `retry.ts` decides which failures are retried.
  */
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
-import type { Send } from './combine-calls';
-import { type ApiRequest, unreachableError } from './exchange';
+import { type ApiRequest, type Send, unreachableError } from './exchange';
 import { describeReason } from './failure-reason';
 import { type KeyReleases, requireUnexpiredKey } from './idempotency-key';
 import { onAbort } from './on-abort';
@@ -182,7 +181,8 @@ const attemptOnce = async (
   const watch = watchdog.watch(url);
   try {
     const releasedKeys = request.kind === 'mutation' ? keyReleases.take() : [];
-    const output = await send(request, { url, token, project, releasedKeys, signal: attempt.signal });
+    const target = { url, token, project, releasedKeys, signal: attempt.signal, onPulse: watch.recordResponse };
+    const output = await send(request, target);
     watch.recordResponse();
     selector.recordResponse(url);
     const discovered = readReplicas(output);

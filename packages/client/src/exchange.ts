@@ -18,7 +18,7 @@ import type { ClientPorts, FetchInit } from './ports';
 const PROJECT_HEADER = 'quorate-project';
 const TRPC_PATH = '/trpc/';
 
-/** The input of a mutation that is already serialized. */
+/** The input of a call that is already serialized. */
 export class JsonText {
   readonly text: string;
   constructor(text: string) {
@@ -48,7 +48,11 @@ export type RequestTarget = {
   /** The idempotency keys of earlier requests, whose records the replica may delete. */
   readonly releasedKeys?: readonly string[];
   readonly signal: AbortSignal;
+  /** Called while a call waits, if its connection shows that the replica is alive. */
+  readonly onPulse?: () => void;
 };
+/** Sends one attempt of a call. It has the results and errors of `sendRequest`. */
+export type Send = (request: ApiRequest, target: RequestTarget) => Promise<unknown>;
 /** `eventId` is the last ID that the stream has sent, with which it can be resumed. */
 export type ServerEvent = { readonly data: unknown; readonly eventId?: string | undefined };
 export type StreamRequest = {
@@ -76,7 +80,8 @@ export const sendRequest = async (
   request: ApiRequest,
   target: RequestTarget,
 ): Promise<unknown> => {
-  const queryString = request.kind === 'query' ? toQueryString(request.input) : null;
+  const inputText = toInputText(request);
+  const queryString = request.kind === 'query' ? toQueryString(inputText) : null;
   const isGet = queryString !== null && queryString.length <= MAX_QUERY_STRING_CHARS;
   const response = await fetchTrpc(ports, target, {
     path: request.path + (isGet ? queryString : ''),
@@ -86,9 +91,7 @@ export const sendRequest = async (
       ...(request.key === null ? {} : { 'idempotency-key': request.key }),
       ...(target.releasedKeys?.length ? { [RELEASE_KEYS_HEADER]: target.releasedKeys.join(',') } : {}),
     },
-    ...(isGet
-      ? {}
-      : { body: request.input instanceof JsonText ? request.input.text : JSON.stringify(request.input ?? {}) }),
+    ...(isGet ? {} : { body: inputText }),
   });
   const body = await readBody(response, target);
   const result = response.ok ? readResult(body) : null;
@@ -107,7 +110,7 @@ export async function* openStream(
   stream: StreamRequest,
   target: RequestTarget,
 ): AsyncGenerator<ServerEvent, never> {
-  const query = toQueryString(stream.input);
+  const query = toQueryString(JSON.stringify(stream.input) ?? '');
   // Every dashboard page has this stream open. With `pulse`, the replica sends frequent pings, so the watchdog does not
   // need to probe.
   const pulse = stream.path === 'cluster.watch' ? `${query ? '&' : '?'}pulse` : '';
@@ -211,8 +214,11 @@ const readChunk = async (
   }
 };
 
-const toQueryString = (input: unknown): string =>
-  input === undefined ? '' : `?input=${encodeURIComponent(JSON.stringify(input))}`;
+/** Returns the input as JSON, or "" for a query without input. */
+export const toInputText = ({ kind, input }: ApiRequest): string =>
+  input instanceof JsonText ? input.text : (JSON.stringify(kind === 'query' ? input : (input ?? {})) ?? '');
+
+const toQueryString = (inputText: string): string => inputText && `?input=${encodeURIComponent(inputText)}`;
 
 /** Converts an unsuccessful or unexpected response to an `AppError`. */
 export const toResponseError = (response: Response, body: unknown, url: string): AppError => {

@@ -4,9 +4,9 @@
 import type { AnyRouter } from '@trpc/server';
 import { toClientError as toAppError } from './client-error';
 import * as workers from './create-worker';
+import { createNodeClient } from './node-client';
 import type * as published from './published';
 import * as queues from './queue';
-import { createQuorateClient as create } from './quorate-client';
 import { runWorker as run } from './worker';
 import type { WorkerApi, WorkerHandler } from './worker-api';
 
@@ -15,8 +15,11 @@ import type { WorkerApi, WorkerHandler } from './worker-api';
  *
  * @throws An error with the code `INVALID_INPUT` if `endpoints` is empty or contains an invalid URL.
  */
-export const createQuorateClient = (options: published.QuorateClientOptions): published.QuorateClient<unknown> =>
-  create<AnyRouter>(options);
+export const createQuorateClient = ({
+  webSocket = true,
+  ...options
+}: published.QuorateClientOptions): published.QuorateClient<unknown> =>
+  createNodeClient<AnyRouter>(webSocket ? options : { ...options, ports: { openSocket: undefined } });
 
 /** Converts anything that a call threw to an error with a `code`, a `hint` and `data`. */
 export const toClientError = (thrown: unknown): published.QuorateError => toAppError(thrown);

@@ -71,6 +71,11 @@ export type QuorateClientOptions = {
   readonly project?: string | undefined;
   /** Whether to discover other replicas. If false, the client uses only `endpoints`. Default: true. */
   readonly learns?: boolean;
+  /**
+   * Whether calls and streams share one WebSocket. If false, or if a proxy blocks the WebSocket, the client uses
+   * `fetch`. Default: true.
+   */
+  readonly webSocket?: boolean;
 };
 
 /** The replica that currently serves the client's requests. */

@@ -7,17 +7,17 @@ import type { LiveResult } from '@quorate/core/api/socket';
 import { createTRPCClient, type TRPCClient } from '@trpc/client';
 import type { AnyRouter } from '@trpc/server';
 import type { CallDeps, Credentials } from './call';
-import { createCombiningSend } from './combine-calls';
 import { createEndpointList } from './endpoints';
 import { createEnqueueBatcher, type Enqueue } from './enqueue-batcher';
 import { failoverLink } from './failover-link';
 import { followStream } from './follow';
 import { createKeyReleases } from './idempotency-key';
+import { limitKvCalls } from './limit-kv-calls';
 import { type ClientPorts, platformPorts } from './ports';
 import { createProber } from './prober';
 import { createReplicaSelector, type ServingState } from './replica-selector';
 import { createResultWaiter, type WaitForJob } from './result-waiter';
-import { createStreamOpener } from './socket';
+import { createTransport } from './socket';
 import { createWatchdog } from './watchdog';
 
 export type QuorateClientOptions = {
@@ -36,6 +36,8 @@ export type QuorateClientOptions = {
   /** The project in which local names resolve, and to which lists are limited. By default, no project is selected. */
   readonly project?: string | null | undefined;
   readonly ports?: Partial<ClientPorts>;
+  /** Whether queries and mutations use the WebSocket of `ports.openSocket`, as streams do. Default: false. */
+  readonly callsUseSocket?: boolean;
   /**
    * Whether to discover other replicas. If false, the client uses only the given endpoints, as is needed for an admin
    * socket. Default: true.
@@ -100,18 +102,20 @@ export const createQuorateClient = <Router extends AnyRouter>({
   project,
   ports: portOverrides,
   learns = true,
+  callsUseSocket = false,
 }: QuorateClientOptions): QuorateClient<Router> => {
   const ports = { ...platformPorts, ...portOverrides };
   const prober = createProber(ports);
   const selector = createReplicaSelector(ports, createEndpointList(endpoints, known), prober);
+  const { send, openStream } = createTransport(ports, callsUseSocket);
   const deps: CallDeps = {
     ports,
     project,
     selector: learns ? selector : { ...selector, addReplicas: () => undefined },
     watchdog: createWatchdog(ports, selector, prober),
     keyReleases: createKeyReleases(),
-    send: createCombiningSend(ports),
-    openStream: createStreamOpener(ports),
+    send: limitKvCalls(send),
+    openStream,
     credentials: typeof credentials === 'string' ? { get: () => credentials } : credentials,
   };
   const enqueue = createEnqueueBatcher(deps);

@@ -1,155 +1,149 @@
 /**
- * Carries all streams to a replica on one WebSocket. If that cannot be opened, for example because a proxy blocks it, a
- * subscription uses server-sent events and a live query polls.
+ * Carries the calls and streams for a replica on one WebSocket. Whatever that connection cannot take uses HTTP: a call
+ * gets its own request, a subscription uses server-sent events, and a live query polls.
  */
-import { type ClientMessage, type LiveResult, type ServerMessage, SOCKET_PATH } from '@quorate/core/api/socket';
+import { type LiveResult, SOCKET_LIMITS, SOCKET_PATH } from '@quorate/core/api/socket';
 import { isAppError } from '@quorate/core/errors/app-error';
-import { tryParseJson } from '@quorate/core/text/json';
 import {
   openStream,
   problemToError,
   type RequestTarget,
+  type Send,
   type ServerEvent,
   type StreamRequest,
   sendRequest,
+  toInputText,
   unreachableError,
 } from './exchange';
 import { onAbort } from './on-abort';
-import type { ClientPorts, ClientSocket } from './ports';
+import type { ClientPorts } from './ports';
+import { isRetryableCode } from './retry';
+import { createSocketConnection, type Notice, type SocketConnection } from './socket-connection';
 
 /** Yields the events of one stream from one replica. The end of the stream is an error, as for `openStream`. */
 export type OpenStream = (stream: StreamRequest, target: RequestTarget) => AsyncGenerator<ServerEvent, never>;
 
-/** Receives the messages with its ID, undefined for other data, and null when the connection has closed. */
-type Receiver = (message: ServerMessage | undefined | null) => void;
-type Connection = {
-  /** Resolves to false if the handshake fails. */
-  readonly isOpen: Promise<boolean>;
-  readonly send: (message: ClientMessage) => void;
-  /** Returns a function that removes the receiver. */
-  readonly add: (id: number, receiver: Receiver) => () => void;
-};
-
-const HANDSHAKE_TIMEOUT_MS = 5_000;
-/** An unused connection stays open for the streams of the next page. */
-const LINGER_MS = 2_000;
+/** Calls wait for the handshake too, and a worker's lease can be as short as five seconds. */
+const HANDSHAKE_TIMEOUT_MS = { streams: 5_000, calls: 2_000 } as const;
 /** After a failed handshake with a replica that does respond to HTTP, the next attempt waits this long. */
 const BLOCKED_MS = 60_000;
+/** The rest of the replica's limits is for requests that were stopped, and that the replica still counts. */
+const USABLE_SHARE = 0.75;
+/** A character takes up to three bytes. */
+const MAX_INPUT_CHARS = SOCKET_LIMITS.inputBytes / 3;
 /** `followStream` handles these errors, so they end a polled query as they end a live one. */
 const FINAL_CODES = ['DAEMON_UNREACHABLE', 'UNAUTHENTICATED', 'SESSION_EXPIRED', 'RATE_LIMITED', 'STOPPING'];
 
-export const createStreamOpener = (ports: ClientPorts): OpenStream => {
-  const connections = new Map<string, Connection>();
+/** Unless `callsUseSocket` is true, only streams use the WebSocket. */
+export const createTransport = (
+  ports: ClientPorts,
+  callsUseSocket: boolean,
+): { send: Send; openStream: OpenStream } => {
+  const connections = new Map<string, SocketConnection>();
   const blockedUntilMs = new Map<string, number>();
-  let lastId = 0;
-  const getConnection = (url: string): Connection | undefined => {
-    if (ports.openSocket === undefined || ports.monotonic() < (blockedUntilMs.get(url) ?? 0)) return undefined;
-    if (!connections.has(url)) {
-      const socket = ports.openSocket(url.replace(/^http/, 'ws') + SOCKET_PATH);
-      connections.set(
-        url,
-        connect(socket, () => connections.delete(url)),
-      );
-    }
+  const markBlocked = (url: string): void => void blockedUntilMs.set(url, ports.monotonic() + BLOCKED_MS);
+  const findConnection = ({ url, token }: RequestTarget, maxOpen: number): SocketConnection | undefined => {
+    if (ports.openSocket === undefined || token === null) return undefined;
+    const known = connections.get(url);
+    if (known?.isUsable()) return known.countOpen() < USABLE_SHARE * maxOpen ? known : undefined;
+    if (ports.monotonic() < (blockedUntilMs.get(url) ?? 0)) return undefined;
+    const socket = ports.openSocket(url.replace(/^http/, 'ws') + SOCKET_PATH);
+    connections.set(
+      url,
+      createSocketConnection(socket, ports, HANDSHAKE_TIMEOUT_MS[callsUseSocket ? 'calls' : 'streams']),
+    );
     return connections.get(url);
   };
-  return async function* (stream, target) {
-    const connection = target.token === null ? undefined : getConnection(target.url);
-    lastId += 1;
-    if (connection !== undefined) yield* readSocket(connection, { ...stream, id: lastId }, target);
-    const onOpen = (): void => {
-      if (connection !== undefined) blockedUntilMs.set(target.url, ports.monotonic() + BLOCKED_MS);
-      stream.onOpen();
-    };
-    return yield* (stream.refreshMs === undefined ? openStream : poll)(ports, { ...stream, onOpen }, target);
-  };
-};
 
-const connect = (socket: ClientSocket, onClosed: () => void): Connection => {
-  const receivers = new Map<number, Receiver>();
-  let isClosed = false;
-  let settle = (_isOpen: boolean): void => undefined;
-  const isOpen = new Promise<boolean>((resolve) => {
-    settle = resolve;
-  });
-  // A silent replica never completes the closing handshake, so the connection counts as closed immediately.
-  const close = (): void => {
-    if (isClosed) return;
-    isClosed = true;
-    for (const timer of [handshakeTimer, lingerTimer]) clearTimeout(timer);
-    onClosed();
-    settle(false);
-    socket.close();
-    for (const receiver of receivers.values()) receiver(null);
+  const sendAfterFailedHandshake: Send = async (request, target) => {
+    try {
+      const output = await sendRequest(ports, request, target);
+      markBlocked(target.url);
+      return output;
+    } catch (error) {
+      if (isAppError(error) && !isRetryableCode(error.code)) markBlocked(target.url);
+      throw error;
+    }
   };
-  const handshakeTimer = setTimeout(close, HANDSHAKE_TIMEOUT_MS);
-  let lingerTimer: ReturnType<typeof setTimeout> | undefined;
-  socket.addEventListener('open', () => {
-    clearTimeout(handshakeTimer);
-    settle(true);
-  });
-  for (const type of ['close', 'error'] as const) socket.addEventListener(type, close);
-  socket.addEventListener('message', ({ data }) => {
-    const message = tryParseJson(String(data)) as ServerMessage | undefined;
-    const id = message !== undefined && 'id' in message ? message.id : null;
-    for (const [key, receiver] of receivers) receiver(key === id ? message : undefined);
-  });
-  return {
-    isOpen,
-    send: (message) => void (isClosed || socket.send(JSON.stringify(message))),
-    add: (id, receiver) => {
-      clearTimeout(lingerTimer);
-      receivers.set(id, receiver);
-      return () => {
-        receivers.delete(id);
-        if (receivers.size === 0 && !isClosed) lingerTimer = setTimeout(close, LINGER_MS);
+  const send: Send = (request, target) => {
+    const connection = callsUseSocket ? findConnection(target, SOCKET_LIMITS.requests) : undefined;
+    const inputText = connection && toInputText(request);
+    if (connection === undefined || inputText === undefined || inputText.length > MAX_INPUT_CHARS)
+      return sendRequest(ports, request, target);
+    return new Promise((resolve, reject) => {
+      const { url, token, project, releasedKeys, signal } = target;
+      signal.throwIfAborted();
+      const call = {
+        type: request.kind,
+        path: request.path,
+        token: token ?? '',
+        project: project || undefined,
+        key: request.key ?? undefined,
+        releasedKeys: releasedKeys?.join(',') || undefined,
       };
+      const stop = connection.start(call, inputText, (notice) => {
+        if (notice.type === 'pulse') target.onPulse?.();
+        else if (notice.type === 'result') resolve(notice.data);
+        else if (notice.type === 'error') reject(problemToError(notice.problem, null));
+        else if (notice.type !== 'declined') reject(unreachableError(url, 'connection lost'));
+        else
+          resolve(notice.isBlocked ? sendAfterFailedHandshake(request, target) : sendRequest(ports, request, target));
+      });
+      // The signal belongs to this attempt alone, so the listener does not have to be removed.
+      signal.addEventListener('abort', () => {
+        stop();
+        reject(signal.reason);
+      });
+    });
+  };
+  return {
+    send,
+    openStream: async function* (stream, target) {
+      const connection = findConnection(target, SOCKET_LIMITS.streams);
+      const isBlocked = connection !== undefined && (yield* readSocket(connection, stream, target)).isBlocked;
+      const onOpen = (): void => {
+        if (isBlocked) markBlocked(target.url);
+        stream.onOpen();
+      };
+      return yield* (stream.refreshMs === undefined ? openStream : poll)(ports, { ...stream, onOpen }, target);
     },
   };
 };
 
-/** Returns without an event if the handshake fails. */
+/** Returns without an event if the stream is declined. */
 async function* readSocket(
-  connection: Connection,
-  { id, path, input, refreshMs, onOpen, onBytes }: StreamRequest & { readonly id: number },
+  connection: SocketConnection,
+  { path, input, refreshMs, onOpen, onBytes }: StreamRequest,
   { url, token, project, signal }: RequestTarget,
-): AsyncGenerator<ServerEvent, void> {
-  const queue: (ServerMessage | null)[] = [];
+): AsyncGenerator<ServerEvent, { readonly isBlocked: boolean }> {
+  const queue: Notice[] = [];
   let wake = (): void => undefined;
   const next = () =>
     new Promise<void>((resolve) => {
       wake = resolve;
     });
-  const remove = connection.add(id, (message) => {
-    if (message !== null) onBytes();
-    if (message === undefined) return;
-    queue.push(message);
+  const type = refreshMs === undefined ? { type: 'subscription' as const } : { type: 'live-query' as const, refreshMs };
+  const request = { ...type, path, input, token: token ?? '', project: project || undefined };
+  const stop = connection.start(request, '', (notice) => {
+    if (notice.type === 'pulse') return onBytes();
+    queue.push(notice);
     wake();
   });
   const unsubscribe = onAbort(signal, () => wake());
-  let isSent = false;
   try {
-    signal.throwIfAborted();
-    const isOpen = await Promise.race([connection.isOpen, next()]);
-    signal.throwIfAborted();
-    if (isOpen !== true) return;
-    const type =
-      refreshMs === undefined ? { type: 'subscription' as const } : { type: 'live-query' as const, refreshMs };
-    connection.send({ ...type, id, path, input, token: token ?? '', project: project || undefined });
-    isSent = true;
-    for (; ; signal.throwIfAborted()) {
-      const message = queue.shift();
-      if (message === undefined) await next();
-      else if (message === null) throw unreachableError(url, 'connection lost');
-      else if (message.type === 'error') throw problemToError(message.problem, null);
-      else if (message.type === 'end') throw unreachableError(url, 'ended');
-      else if (message.type === 'event') yield message;
-      else onOpen();
+    for (;;) {
+      signal.throwIfAborted();
+      const notice = queue.shift();
+      if (notice === undefined) await next();
+      else if (notice.type === 'declined') return notice;
+      else if (notice.type === 'event') yield notice;
+      else if (notice.type === 'open') onOpen();
+      else if (notice.type === 'error') throw problemToError(notice.problem, null);
+      else throw unreachableError(url, notice.type === 'end' ? 'ended' : 'connection lost');
     }
   } finally {
-    if (isSent) connection.send({ type: 'stop', id });
+    stop();
     unsubscribe();
-    remove();
   }
 }
 

@@ -2,6 +2,7 @@
 import http from 'node:http';
 import https from 'node:https';
 import { toClientError } from '@quorate/client/client-error';
+import { openNodeSocket } from '@quorate/client/node-client';
 import type { FetchInit } from '@quorate/client/ports';
 import { createQuorateClient, type QuorateClient } from '@quorate/client/quorate-client';
 import type { AppRouter } from '@quorate/daemon/router';
@@ -37,12 +38,26 @@ const toResponse = (url: string, { body, ...init }: Reply): Response => {
   return new Response(body || null, init);
 };
 
-/** Creates a client on the workstation. It fails over between the given hosts, and between no others. */
-export const createApi = (hosts: readonly Host[], token: string): Api => {
-  const agent = new https.Agent({ keepAlive: true });
+/**
+ * Creates a client on the workstation. It fails over between the given hosts, and between no others.
+ *
+ * @param isApplication - True to use one WebSocket like the published library, and false to use HTTP like the CLI.
+ */
+export const createApi = (hosts: readonly Host[], token: string, isApplication = false): Api => {
+  const agent = new https.Agent({ keepAlive: true, rejectUnauthorized: false });
   const fetch = async (url: string, init: FetchInit) => toResponse(url, await send(url, init, { agent }));
+  const openSocket = (url: string) => {
+    const socket = openNodeSocket(url, agent);
+    socket.addEventListener('message', ({ data }) => {
+      const isInternalError = /^\{"type":"error".*"code":"INTERNAL"/.test(String(data));
+      if (isInternalError) violate(`a call on ${url} has failed with an internal error: ${data}`);
+    });
+    return socket;
+  };
+  const ports = isApplication ? { fetch, openSocket } : { fetch };
   const endpoints = hosts.map(({ address }) => `https://${address}:8080`);
-  return createQuorateClient<AppRouter>({ endpoints, credentials: token, ports: { fetch }, learns: false }).api;
+  return createQuorateClient<AppRouter>({ endpoints, credentials: token, ports, callsUseSocket: true, learns: false })
+    .api;
 };
 
 /** Returns a test of an API call's error, for `assert.rejects`. */

@@ -1,4 +1,5 @@
 /** Creates a simulated cluster in the way that an administrator would, and watches its etcd members. */
+import { lazyPerKey } from '@quorate/kit/lazy';
 import { schedule, world } from '../kernel/world';
 import { until } from '../scenario';
 import { note, violate } from '../timeline';
@@ -36,6 +37,7 @@ export class Cluster {
   /** Ends the checks that watch the cluster. */
   isClosed = false;
   readonly #options: ClusterOptions;
+  readonly #getApplication = lazyPerKey((_api: Api) => createApi(this.replicas, this.token, true));
   #hostCount = 0;
 
   constructor(options: ClusterOptions) {
@@ -64,6 +66,11 @@ export class Cluster {
   /** Creates a client that uses only the given replicas. By default, it is an administrator's. */
   connect(replicas: readonly Server[] = this.replicas, token = this.token): Api {
     return this.#options.usesSocket ? this.host(0).admin : createApi(replicas, token);
+  }
+
+  /** The client of an application, whose calls share one WebSocket. It is replaced whenever `api` is. */
+  get application(): Api {
+    return this.#getApplication(this.api);
   }
 
   /** Starts the first replica. */

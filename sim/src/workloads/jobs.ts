@@ -29,19 +29,19 @@ export const jobs: Workload = {
       const payload = { url: `http://${web.address}${path}` };
       // The API hides the path of the URL, so the number of attempts identifies the request.
       const retry = { attempts: MIN_ATTEMPTS + count };
-      const { job } = await cluster.api.jobs.enqueue.mutate({ kind: 'http.request', payload, retry });
+      const { job } = await cluster.application.jobs.enqueue.mutate({ kind: 'http.request', payload, retry });
       return { id: job.id, path };
     };
     return {
       step: () => log.add(() => attempt(null, enqueue)),
       verify: async () => {
-        const list = () => cluster.api.jobs.list.query({ kind: 'http.request', limit: 200 });
+        const list = () => cluster.application.jobs.list.query({ kind: 'http.request', limit: 200 });
         const stored = (await until('jobs can be listed', list)).jobs;
         if (new Set(stored.map(({ maxAttempts }) => maxAttempts)).size < stored.length)
           violate('a job was created twice');
         for (const { id, path } of log.list()) {
           if (!stored.some((job) => job.id === id)) violate(`the acknowledged job ${id} is lost`);
-          const hasSucceeded = async () => (await cluster.api.jobs.show.query({ id })).phase === 'succeeded';
+          const hasSucceeded = async () => (await cluster.application.jobs.show.query({ id })).phase === 'succeeded';
           await until(`job ${id} has succeeded`, hasSucceeded, 15 * MINUTE);
           if (!calledPaths.has(path)) violate(`job ${id} has succeeded without its effect`);
         }

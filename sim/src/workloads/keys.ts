@@ -1,5 +1,6 @@
 /** Writes keys, and reads them through any replica. An acknowledged write must be visible, and applied only once. */
 import { toClientError } from '@quorate/client/client-error';
+import { createApi } from '../cluster/api';
 import { SECOND, until } from '../scenario';
 import { violate } from '../timeline';
 import { attempt, createWriteLog, type Workload } from './workload';
@@ -14,7 +15,7 @@ export const keys: Workload = {
       const key = `log/${String(++count).padStart(4, '0')}`;
       const { rollbackCount } = cluster;
       // A retry that was applied a second time would fail the comparison.
-      await cluster.api.kv.put.mutate({ key, value: '', ifVersion: 0 }).catch((error: unknown) => {
+      await cluster.application.kv.put.mutate({ key, value: '', ifVersion: 0 }).catch((error: unknown) => {
         if (toClientError(error).code === 'CONFLICT' && rollbackCount === cluster.rollbackCount)
           violate(`the first write of ${key} has failed: ${toClientError(error).message}`);
         throw error;
@@ -24,7 +25,7 @@ export const keys: Workload = {
     const read = async (key: string | undefined): Promise<void> => {
       const replica = random.pick(cluster.replicas);
       if (key === undefined) return;
-      const page = await attempt(null, () => cluster.connect([replica]).kv.list.query({ prefix: key }));
+      const page = await attempt(null, () => createApi([replica], cluster.token, true).kv.list.query({ prefix: key }));
       if (page?.entries.length === 0 && log.list().includes(key))
         violate(`a read on ${replica.name} misses the acknowledged key ${key}`);
     };
@@ -32,7 +33,7 @@ export const keys: Workload = {
       step: () => log.add(() => attempt(null, write)).then(() => read(log.list().at(-1))),
       verify: async () => {
         const { entries } = await until('keys can be read', () =>
-          cluster.api.kv.list.query({ prefix: 'log/', limit: 200 }),
+          cluster.application.kv.list.query({ prefix: 'log/', limit: 200 }),
         );
         for (const key of log.list())
           if (!entries.some((entry) => entry.key === key)) violate(`the key ${key} is lost`);

@@ -10,6 +10,7 @@ import { chmod, mkdir, mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import net from 'node:net';
 import path from 'node:path';
 import { FindReplicasInputSchema } from '@quorate/core/cluster/replica-addresses';
+import { RELEASE_KEYS_HEADER } from '@quorate/core/api/idempotency-keys';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
@@ -63,14 +64,14 @@ export const createAdminSocket = async (deps: AdminSocketDeps): Promise<AdminSoc
     ownAddress: 'http://localhost',
     agent: request.headers['user-agent'] ?? '',
     requestId: request.id,
-    idempotencyKey: parseIdempotencyKey(request),
+    idempotencyKey: parseIdempotencyKey(request.headers['idempotency-key']),
     project: parseProjectHeader(request),
     from: LOCAL_ADMINISTRATOR.from,
     closing: app.closing,
   });
   const context = async (request: FastifyRequest): Promise<ApiContext> => {
     const created = toContext(request);
-    releaseIdempotencyKeys(request, created);
+    releaseIdempotencyKeys(request.headers[RELEASE_KEYS_HEADER], created);
     return created;
   };
   await registerTrpc(app.fastify, { context, logger: deps.logger });

@@ -1,6 +1,7 @@
 // Tests the limits on CPU time on a real public listener, with handlers that are slow on purpose. The limiter's clock
 // advances only while the limiter sleeps, so no budget refills on a slow host.
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { createNodeClient } from '@quorate/client/node-client';
 import { AppError } from '@quorate/core/errors/app-error';
 import { silentLogger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
@@ -10,6 +11,7 @@ import { createRequestLimiter } from '../platform/budgets/request-limiter';
 import { createThreadMeter } from '../platform/budgets/thread-meter';
 import type { Actor } from '../platform/rpc/actor';
 import type { ApiServices } from '../platform/rpc/services';
+import type { AppRouter } from './router';
 import { actor } from './testing/actor';
 import { servePublic } from './testing/serve-public';
 import { type SomeServices, withMiddleware } from './testing/with-middleware';
@@ -79,7 +81,7 @@ const serve = async (handler: () => unknown, override: SomeServices = {}) => {
     return { status: response.status, text: await response.text(), retryAfter: response.headers.get('retry-after') };
   };
   const isLimited = async (caller: string) => (await send(caller, '/v1/security-groups')).status === 429;
-  return { send, isLimited, rest, time };
+  return { url, send, isLimited, rest, time };
 };
 const toBatch = (procedure: string): string => `/trpc/${Array(8).fill(procedure).join()}?batch=1&input={}`;
 
@@ -142,16 +144,15 @@ describe('a slow handler', () => {
     expect([(await send(null, '/healthz')).status, await isLimited('eve')]).toEqual([200, false]);
   });
 
-  it('delays the combined calls of a token with scopes, and rejects none', async () => {
+  it('delays the key-value calls on the WebSocket of a token with scopes, and rejects none', async () => {
     const work = useSlowWork();
     const startTimes = new Set<number>();
-    const { send, time } = await serve(() => {
+    const { url, time } = await serve(() => {
       startTimes.add(time.ms);
       work();
     });
-    const calls = ['a', 'b', 'c'].map((key) => ({ input: { key, value: 'x' }, key: null }));
-    const { text } = await send('scoped', '/trpc/combined/kv.put', { method: 'POST', body: JSON.stringify({ calls }) });
-    expect(text).not.toContain('error');
+    const { kv } = createNodeClient<AppRouter>({ endpoints: [url], credentials: 'scoped' }).api;
+    await Promise.all(['a', 'b', 'c'].map((key) => kv.put.mutate({ key, value: 'x' })));
     expect(startTimes.size).toBe(3);
   });
 

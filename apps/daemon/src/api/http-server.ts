@@ -10,6 +10,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { RELEASE_KEYS_HEADER } from '@quorate/core/api/idempotency-keys';
 import { AppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
@@ -107,17 +108,14 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
     admitByCredentials(request, deps.services()),
   );
   measureRequests(app, deps.services);
-  const context = async (request: FastifyRequest): Promise<ApiContext> => {
-    // Callers cannot be authenticated until users, sessions and tokens are loaded, so calls fail with STARTING.
-    const currentServices = deps.services();
-    const services = currentServices?.authenticate.isKnown() === true ? currentServices : null;
-    const caller = await authenticate(request, services, failures.count);
+  // Callers cannot be authenticated until users, sessions and tokens are loaded, so calls fail with STARTING.
+  const getServices = (): ApiServices | null => (deps.services()?.authenticate.isKnown() ? deps.services() : null);
+  const createContext = (request: FastifyRequest, services: ApiServices | null, caller: Caller): ApiContext => {
     if (caller.actor !== null) app.markAuthenticated(request);
-    releaseIdempotencyKeys(request, { services, actor: caller.actor });
     return {
       services,
       actor: caller.actor,
-      authError: caller.error ?? currentServices?.authenticate.getBlockReason() ?? null,
+      authError: caller.error ?? deps.services()?.authenticate.getBlockReason() ?? null,
       recheck: () =>
         caller.actor === null ? null : checkStillAuthenticated(lookUpCaller(request, services), caller.actor),
       cookie: createSessionCookie(request, (secret) =>
@@ -131,11 +129,21 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
       pageOrigin: request.headers.origin,
       agent: getRequestOrigin(request).agent,
       requestId: request.id,
-      idempotencyKey: parseIdempotencyKey(request),
+      idempotencyKey: parseIdempotencyKey(request.headers['idempotency-key']),
       project: parseProjectHeader(request),
       from: request.ip,
       closing: app.closing,
     };
+  };
+  const context = async (request: FastifyRequest): Promise<ApiContext> => {
+    const services = getServices();
+    const ctx = createContext(request, services, await authenticate(request, services, failures.count));
+    releaseIdempotencyKeys(request.headers[RELEASE_KEYS_HEADER], ctx);
+    return ctx;
+  };
+  const lookUpContext = (request: FastifyRequest): ApiContext => {
+    const services = getServices();
+    return createContext(request, services, lookUpCaller(request, services));
   };
   registerHealthRoutes(app.fastify, { health: () => deps.services()?.health ?? null, closing: app.closing });
   registerOpenApi(app.fastify);
@@ -146,7 +154,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
     isForeign: (request: FastifyRequest) => classifySite(request, publicUrls) === 'foreign',
   };
   registerConsoleSocket(app, sockets);
-  registerApiSocket(app.fastify, { ...sockets, logger });
+  registerApiSocket(app, { ...sockets, lookUpContext, logger });
   await registerTrpc(app.fastify, { context, logger: deps.logger });
   registerDownloads(app.fastify, deps.downloadsDir ?? null);
   const dashboard = await registerDashboard(app.fastify, { directory: deps.dashboardDir, isTls: tls !== null });

@@ -98,37 +98,6 @@ describe('the key-value store', () => {
     expect(raced.map(({ status }) => status).sort()).toEqual([200, ...Array(7).fill(412)]);
   });
 
-  it('runs combined calls with their own keys and results, and only for an authorized caller', async () => {
-    const post = async (procedure: string, calls: readonly object[], headers: Record<string, string> = {}) => {
-      const response = await fetch(`http://${ADDRESS}:8080/trpc/combined/${procedure}`, {
-        method: 'POST',
-        headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json', ...headers },
-        body: JSON.stringify({ calls }),
-      });
-      return response.ok ? ((await response.json()) as { result: { data: unknown } }).result.data : response.status;
-    };
-    const calls = [
-      { input: { key: 'combined', value: 'a', ifVersion: 0 }, key: 'combined-1' },
-      { input: { key: 'combined', value: 'b', ifVersion: 1 }, key: null },
-      { input: { key: 'not a key', value: '' }, key: 'combined-2' },
-      { input: { key: 'combined', value: 'c' }, key: 'not a key' },
-    ];
-    const errors = ['STALE_EDIT', 'INVALID_INPUT', 'INVALID_INPUT'].map((code) => ({ error: { code } }));
-    const results = await post('kv.put', calls);
-    const { version } = PutKvOutputSchema.parse((await sendJson('GET', 'keys/combined')).json);
-    for (const received of [results, await post('kv.put', calls)])
-      expect(received).toMatchObject([{ data: { version } }, ...errors]);
-    const deletion = [{ input: { key: 'combined' }, key: null }];
-    const withoutScope = { authorization: `Bearer ${await createToken('events')}` };
-    expect(await post('kv.delete', deletion, withoutScope)).toMatchObject([{ error: { code: 'FORBIDDEN' } }]);
-    expect(await post('kv.delete', deletion, { authorization: 'Bearer wrong' })).toBe(401);
-    expect(await post('kv.delete', deletion, { origin: 'https://evil.example' })).toBe(403);
-    expect(await post('kv.delete', deletion, { 'idempotency-key': 'ambiguous' })).toBe(400);
-    expect(await post('kv.delete', Array(33).fill(deletion[0]))).toBe(400);
-    expect(await post('joinTokens.create', deletion)).toBe(404);
-    expect(await post('kv.delete', deletion)).toEqual([{ data: { key: 'combined' } }]);
-  });
-
   it('lists keys by prefix, with pagination', async () => {
     for (const key of ['db/a', 'db/b', 'dba']) await put(key, '');
     const first = await list('?prefix=db/&limit=2');

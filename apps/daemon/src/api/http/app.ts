@@ -4,6 +4,7 @@
  * never logged.
  */
 
+import { setMaxListeners } from 'node:events';
 import http from 'node:http';
 import https from 'node:https';
 import type { Socket } from 'node:net';
@@ -81,6 +82,8 @@ export type App = {
   readonly closing: AbortSignal;
   /** Marks the request's connection as authenticated, which exempts it from the connection limit per address. */
   readonly markAuthenticated: (request: FastifyRequest) => void;
+  /** Makes `close` wait for an upgraded connection, as it does for a running request. */
+  readonly markBusy: (request: FastifyRequest) => void;
   /** Loads the current certificate for all new connections. */
   readonly reloadTls: () => void;
   /**
@@ -94,6 +97,7 @@ export type App = {
 export const createApp = (options: AppOptions): App => {
   const { logger, tls } = options;
   const closing = new AbortController();
+  setMaxListeners(0, closing.signal);
   const servers: http.Server[] = [];
   const connections: Connections[] = [];
   const isProxy = options.behindProxy === true ? createProxyMatcher(options.proxies ?? []) : () => false;
@@ -136,6 +140,9 @@ export const createApp = (options: AppOptions): App => {
     closing: closing.signal,
     markAuthenticated: ({ raw }: FastifyRequest) => {
       for (const tracker of connections) tracker.markAuthenticated(raw.socket);
+    },
+    markBusy: ({ raw }: FastifyRequest) => {
+      for (const tracker of connections) tracker.markBusy(raw.socket);
     },
     reloadTls: () => {
       if (tls === null) return;

@@ -16,6 +16,8 @@ export type Connections = {
   readonly destroy: () => void;
   /** Marks a connection as authenticated, which exempts it from the limit per address. */
   readonly markAuthenticated: (socket: Socket) => void;
+  /** Treats an upgraded connection as having a request in progress until it closes. */
+  readonly markBusy: (socket: Socket) => void;
 };
 
 type Limits = {
@@ -76,6 +78,7 @@ export const trackConnections = (
     socket.once('close', () => {
       accepted.delete(id);
       authenticated.delete(id);
+      busy.delete(id);
       if (sourceIds.delete(id) && sourceIds.size === 0) bySource.delete(source);
     });
     if (countUnauthenticated(sourceIds) > maxPerAddress && !isProxy(socket.remoteAddress ?? '')) dropOne(sourceIds);
@@ -97,6 +100,10 @@ export const trackConnections = (
     markAuthenticated: (socket: Socket) => {
       const id = getConnectionId(socket);
       if (accepted.has(id)) authenticated.add(id);
+    },
+    markBusy: (socket: Socket) => {
+      const id = getConnectionId(socket);
+      if (accepted.has(id)) busy.add(id);
     },
     drain: () => {
       isDraining = true;

@@ -1,4 +1,4 @@
-import { MAX_RELEASED_KEYS, RELEASE_KEYS_HEADER } from '@quorate/core/api/idempotency-keys';
+import { MAX_RELEASED_KEYS } from '@quorate/core/api/idempotency-keys';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { PROJECT_HEADER, ProjectNameSchema } from '@quorate/core/resources/names';
@@ -10,7 +10,6 @@ import { getCallerIdentity } from '../../platform/rpc/mutation-middleware';
 import { fromTrpcError } from '../../platform/rpc/trpc-error';
 import { type AppRouter, appRouter, declaredProcedures, pulseRouter } from '../router';
 import { BODY_LIMIT_BYTES } from './app';
-import { combinedCalls } from './combined-calls';
 import { getErrorHeaders, logFailure } from './problem-reply';
 
 /** The maximum number of calls in one tRPC batch. */
@@ -51,28 +50,27 @@ export const registerTrpc = async (fastify: FastifyInstance, deps: TrpcDeps): Pr
         logFailure(deps.logger, fromTrpcError(error), { requestId: req.id, procedure: path ?? null }),
     },
   };
-  await fastify.register(withHooks(options, combinedCalls({ ...deps, parseKey })));
+  await fastify.register(withHooks(options));
 };
 
-/** Wraps the tRPC plugin with body size limits per procedure, the `cluster.watch?pulse` route and combined calls. */
+/** Wraps the tRPC plugin with body size limits per procedure and the `cluster.watch?pulse` route. */
 const withHooks =
-  (options: FastifyTRPCPluginOptions<AppRouter>, combined: FastifyPluginAsync): FastifyPluginAsync =>
+  (options: FastifyTRPCPluginOptions<AppRouter>): FastifyPluginAsync =>
   async (scope) => {
     scope.addHook('onRoute', (route) => {
       route.bodyLimit = LARGEST_BODY_BYTES;
     });
     // Reject a body before reading it if its Content-Length is too large. Other bodies are measured after reading.
     scope.addHook('onRequest', async (request) =>
-      checkBodySize(request, Number(request.headers['content-length'] ?? 0)),
+      checkBodySize(getPath(request), Number(request.headers['content-length'] ?? 0)),
     );
     scope.addHook('preValidation', async (request) =>
-      checkBodySize(request, typeof request.body === 'string' ? Buffer.byteLength(request.body) : 0),
+      checkBodySize(getPath(request), typeof request.body === 'string' ? Buffer.byteLength(request.body) : 0),
     );
     scope.get<{ Querystring: { pulse?: string } }>('/trpc/cluster.watch', async (req, res) => {
       const router = req.query.pulse === undefined ? appRouter : pulseRouter;
       await fastifyRequestHandler({ ...options.trpcOptions, router, req, res, path: 'cluster.watch' });
     });
-    await scope.register(combined);
     await scope.register(fastifyTRPCPlugin, options);
   };
 
@@ -84,28 +82,23 @@ const BODY_LIMITS: ReadonlyMap<string, number> = new Map(
 );
 const LARGEST_BODY_BYTES = Math.max(BODY_LIMIT_BYTES, ...BODY_LIMITS.values());
 
+const getPath = ({ params }: FastifyRequest): string => (params as { readonly path?: string }).path ?? '';
+
 /** Throws `PAYLOAD_TOO_LARGE` if the body exceeds the procedure's limit. A batch always has the default limit. */
-const checkBodySize = (request: FastifyRequest, bytes: number): void => {
-  const { path = '' } = request.params as { readonly path?: string };
+export const checkBodySize = (path: string, bytes: number): void => {
   if (bytes > (BODY_LIMITS.get(path) ?? BODY_LIMIT_BYTES))
     throw new AppError('PAYLOAD_TOO_LARGE', { message: 'the request body exceeds the size limit of this endpoint' });
 };
 
-/** The name is lowercase because Node.js lowercases header names. */
-const IDEMPOTENCY_HEADER = 'idempotency-key';
 const IDEMPOTENCY_KEY_PATTERN = /^[\x21-\x7e]{1,128}$/;
 
 /**
- * Returns the request's `Idempotency-Key` header, or null if there is none.
+ * Returns the value of an `Idempotency-Key` header, or null if there is none.
  *
  * @throws AppError `INVALID_INPUT` if the key is malformed.
  */
-export const parseIdempotencyKey = (request: FastifyRequest): string | null => {
-  const header = request.headers[IDEMPOTENCY_HEADER];
-  return header === undefined ? null : parseKey(header);
-};
-
-const parseKey = (key: unknown): string => {
+export const parseIdempotencyKey = (key: unknown): string | null => {
+  if (key === undefined) return null;
   if (typeof key === 'string' && IDEMPOTENCY_KEY_PATTERN.test(key)) return key;
   throw new AppError('INVALID_INPUT', {
     message: 'the Idempotency-Key header must be 1 to 128 printable ASCII characters without spaces',
@@ -113,14 +106,13 @@ const parseKey = (key: unknown): string => {
 };
 
 /**
- * Releases the idempotency keys in the request's `Quorate-Release-Keys` header. The header is ignored for callers who
+ * Releases the idempotency keys in a `Quorate-Release-Keys` header. The header is ignored for callers who
  * can write neither jobs nor key-value entries, because it would let them cause writes that no budget counts.
  */
 export const releaseIdempotencyKeys = (
-  request: FastifyRequest,
+  header: unknown,
   { services, actor }: Pick<ApiContext, 'services' | 'actor'>,
 ): void => {
-  const header = request.headers[RELEASE_KEYS_HEADER];
   if (typeof header !== 'string' || (actor?.role !== 'admin' && actor?.role !== 'operator')) return;
   services?.mutations.releaseKeys?.(getCallerIdentity({ actor }), header.split(',', MAX_RELEASED_KEYS));
 };

@@ -194,8 +194,8 @@ export type ProcedureMeta = {
   readonly isOneWrite?: true;
   /**
    * Set if the mutation's service commits concurrent calls in one transaction, with the records of each call's
-   * `idempotency.groupMember`. The procedure then also accepts several calls in one request
-   * (`api/http/combined-calls.ts`). Such a call writes no budget charge, so project members must have no access.
+   * `idempotency.groupMember`.
+   * Such a call writes no budget charge, so project members must have no access.
    */
   readonly isGroupCommit?: true;
   /**
