@@ -15,7 +15,7 @@ import { systemClock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import type { FastifyRequest } from 'fastify';
 import type { WebSocket } from 'ws';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ApiContext } from '../../platform/rpc/init';
 import { PULSE_MS } from '../router';
 import { type App, BODY_LIMIT_BYTES } from './app';
