@@ -22,7 +22,8 @@ type RenewalStream = {
 };
 
 const METHOD = Lease.method.leaseKeepAlive;
-const MAX_IDLE_MS = 1_000;
+/** Longer than the intervals of the default leases, so that an idle replica keeps using one stream. */
+const MAX_IDLE_MS = 30_000;
 
 export const createLeaseKeepAlive = (transport: Pick<Transport, 'stream'>): EtcdClient['leaseKeepAliveOnce'] => {
   /** The idle streams with the timers that close them. The last one is reused first, so that surplus streams expire. */

@@ -81,26 +81,43 @@ describe('runLoop', () => {
     expect(runTimes.filter((ms) => ms % 1_000 !== 0)).toEqual([]);
   });
 
-  it('skips ticks for at most 30 seconds while idle, but never skips a wake-up', async () => {
-    let marker: bigint | null = 7n;
-    const { clock, loop, stop } = start({ everyMs: 5_000, idleMarker: () => marker, run: () => undefined });
+  it('pauses until a change, a wake-up or the longest pause, and never runs faster than its ticks', async () => {
+    const changes = createFeed(0);
+    const pause = { until: changes, maxMs: 60_000 };
+    const { clock, loop, stop } = start({ everyMs: 5_000, pause, run: () => undefined });
     const iterationsAfter = (ms: number) => clock.advance(ms).then(() => loop.status().iteration);
-    expect(await iterationsAfter(29_999)).toBe(1);
+    expect(await iterationsAfter(59_999)).toBe(1);
     expect(await iterationsAfter(1)).toBe(2);
+    await clock.advance(10_000);
     loop.wake();
     expect(await iterationsAfter(0)).toBe(3);
-    marker = 8n;
-    expect(await iterationsAfter(15_000)).toBe(4);
-    marker = null;
-    expect(await iterationsAfter(15_000)).toBe(7);
+    await clock.advance(10_000);
+    changes.set(1);
+    expect(await iterationsAfter(0)).toBe(4);
+    changes.set(2);
+    expect(await iterationsAfter(4_999)).toBe(4);
+    expect(await iterationsAfter(1)).toBe(5);
+    expect(await iterationsAfter(30_000)).toBe(5);
     stop.abort();
   });
 
-  it('does not skip the next tick if the idle marker changed during an iteration', async () => {
-    let marker = 1n;
-    const { clock, loop, stop } = start({ everyMs: 5_000, idleMarker: () => marker, run: () => (marker = 2n) });
+  it('does not pause after an iteration during which its input changed', async () => {
+    const changes = createFeed(0);
+    const { clock, loop, stop } = start({ everyMs: 5_000, pause: { until: changes }, run: () => changes.set(1) });
     await clock.advance(20_000);
     expect(loop.status().iteration).toBe(2);
+    stop.abort();
+  });
+
+  it('keeps ticking while work is in progress, and once more afterwards', async () => {
+    let isBusy = true;
+    const pause = { until: createFeed(0), unless: () => isBusy };
+    const { clock, loop, stop } = start({ everyMs: 5_000, pause, run: () => undefined });
+    await clock.advance(12_000);
+    expect(loop.status().iteration).toBe(3);
+    isBusy = false;
+    await clock.advance(60_000);
+    expect(loop.status().iteration).toBe(4);
     stop.abort();
   });
 

@@ -7,6 +7,7 @@ import { delayUntilAlignedTick } from './aligned-tick';
 import { type Backoff, createBackoff } from './backoff';
 import { type Clock, systemClock } from './clock';
 import { createFailureLog } from './failure-log';
+import type { Feed } from './feed';
 import type { Logger } from './logger';
 import { getRetryAfterMs } from './retry-after';
 
@@ -28,6 +29,22 @@ export type LoopStatus = {
   readonly finishedAtMs: number | null;
 };
 
+/** A feed whose value changes whenever something that a loop reads may have changed. */
+export type Changes = Pick<Feed<unknown>, 'get' | 'watch'>;
+
+/**
+ * Stops the ticks of a loop that would only read the same state again. The loop continues with the first change, but
+ * not before its next tick is due, so `everyMs` still limits its rate. Wake-ups and retries are never delayed.
+ */
+export type Pause = {
+  /** If this is undefined, the loop never pauses. */
+  readonly until: Changes | undefined;
+  /** Returns true while work is in progress, or while the loop reads something that `until` does not cover. */
+  readonly unless?: () => boolean;
+  /** The longest time from one iteration to the next, for a result that also depends on time. Default: 5 minutes. */
+  readonly maxMs?: number;
+};
+
 export type LoopOptions = {
   readonly name: string;
   /** The interval between ticks. A function is called again before each wait. */
@@ -39,12 +56,7 @@ export type LoopOptions = {
   /** Sources of wake-ups: each item that a source yields wakes the loop. `done` does not wait for the sources. */
   readonly wake?: AsyncIterable<unknown> | readonly AsyncIterable<unknown>[];
   readonly clock?: Clock;
-  /**
-   * Lets an idle loop skip ticks. The function returns a marker that stays the same while nothing that the loop depends
-   * on changes, or null while work is in progress. A tick is skipped if the marker equals the marker of the last
-   * successful iteration, for about 30 seconds at most. Wake-ups are never skipped.
-   */
-  readonly idleMarker?: (() => bigint | null) | undefined;
+  readonly pause?: Pause;
   /**
    * The fraction by which the interval varies randomly. By default, intervals of whole seconds up to one minute are
    * aligned with the ticks of other loops instead, and all other intervals vary by 0.1.
@@ -64,10 +76,7 @@ export type Loop = {
   readonly done: Promise<void>;
 };
 
-/**
- * The longest time for which ticks are skipped. A change that the idle marker misses is seen at the next tick after it.
- */
-const MAX_IDLE_SKIP_MS = 29_000;
+const DEFAULT_MAX_PAUSE_MS = 300_000;
 /** A loop's ticks are aligned to the largest of these grids that divides its interval. */
 const TICK_GRIDS_MS = [10_000, 2_000, 1_000];
 const MAX_ALIGNED_INTERVAL_MS = 60_000;
@@ -80,11 +89,12 @@ const MAX_ALIGNED_INTERVAL_MS = 60_000;
  * a failing loop spin.
  */
 export const runLoop = (options: LoopOptions): Loop => {
-  const { name, signal, clock = systemClock, idleMarker, random = Math.random } = options;
+  const { name, signal, clock = systemClock, random = Math.random } = options;
   const everyMs = (): number => (typeof options.everyMs === 'number' ? options.everyMs : options.everyMs());
   const retry = options.backoff ?? { baseMs: Math.min(1_000, everyMs()), maxMs: Math.max(30_000, everyMs()) };
   const backoff = createBackoff({ ...retry, random });
   const alarm = createAlarm(signal, clock);
+  const pause = createPause(options.pause, { alarm, clock, signal });
   const failures = createFailureLog(options.logger, name, clock);
   let status: LoopStatus = {
     name,
@@ -102,15 +112,10 @@ export const runLoop = (options: LoopOptions): Loop => {
   };
 
   let retryAfterMs = 0;
-  let lastMarker: bigint | null = null;
-  let startedAt: number = 0;
-  const isIdle = (): boolean =>
-    lastMarker !== null && lastMarker === idleMarker?.() && clock.monotonic() - startedAt < MAX_IDLE_SKIP_MS;
 
   const runIteration = async (): Promise<void> => {
-    // Read the marker first, so that a change during the iteration makes the next tick run.
-    lastMarker = idleMarker?.() ?? null;
-    startedAt = clock.monotonic();
+    const startedAt = clock.monotonic();
+    pause.beginIteration();
     updateStatus({ state: 'running', iteration: status.iteration + 1 });
     alarm.clear();
     try {
@@ -136,9 +141,8 @@ export const runLoop = (options: LoopOptions): Loop => {
   const waitForNextIteration = async (): Promise<LoopStatus['reason']> => {
     if (status.lastResult === 'ok') {
       updateStatus({ state: 'waiting' });
-      do if (await alarm.sleep(delayUntilNextTick(everyMs(), clock.monotonic(), options))) return 'wake';
-      while (isIdle() && !signal.aborted);
-      return 'tick';
+      const isWoken = await alarm.sleep(delayUntilNextTick(everyMs(), clock.monotonic(), options));
+      return isWoken ? 'wake' : pause.wait();
     }
     updateStatus({ state: 'backing-off' });
     await backOff({ alarm, backoff, baseMs: retry.baseMs, retryAfterMs, clock, signal });
@@ -161,6 +165,34 @@ export const runLoop = (options: LoopOptions): Loop => {
   // loop's CPU time from being attributed to a request that happens to start the loop.
   const done = new Promise<void>((resolve) => queueMicrotask(() => resolve(main())));
   return Object.freeze({ wake: alarm.ring, status: () => status, done });
+};
+
+const createPause = (
+  { until, unless, maxMs = DEFAULT_MAX_PAUSE_MS }: Pause = { until: undefined },
+  { alarm, clock, signal }: { readonly alarm: Alarm; readonly clock: Clock; readonly signal: AbortSignal },
+) => {
+  /** The state before the last iteration, so that a change during the iteration causes another one. */
+  let before: { readonly value: unknown; readonly atMs: number } | null = null;
+  let isPaused = false;
+  const isChanged = (): boolean => before?.value !== until?.get();
+  const endOnChange = async (changes: Changes): Promise<void> => {
+    for await (const _ of changes.watch(signal)) if (isPaused && isChanged()) alarm.ring();
+  };
+  if (until !== undefined) void endOnChange(until);
+  return {
+    beginIteration: (): void => {
+      before = until === undefined || unless?.() ? null : { value: until.get(), atMs: clock.monotonic() };
+    },
+    /** Call this when a tick is due. Resolves when the loop must run. */
+    wait: async (): Promise<'tick' | 'wake'> => {
+      if (before === null || isChanged() || unless?.()) return 'tick';
+      const remainingMs = before.atMs + maxMs - clock.monotonic();
+      isPaused = true;
+      const isWoken = remainingMs > 0 && (await alarm.sleep(remainingMs));
+      isPaused = false;
+      return isWoken ? 'wake' : 'tick';
+    },
+  };
 };
 
 const delayUntilNextTick = (

@@ -33,6 +33,7 @@ export const startLinkProbes = (context: ProbesContext) => {
   const links = new Map<string, Link>();
   let targets: readonly ProbeTarget[] = [];
   let isProbed = false;
+  const linkCount = createFeed(0);
   const facts = createFeed(toFacts(targets, links));
 
   const updateLinks = async (runSignal: AbortSignal): Promise<void> => {
@@ -55,6 +56,7 @@ export const startLinkProbes = (context: ProbesContext) => {
       if (addresses.has(address)) links.set(address, startLink(context, { address, mtu }));
       else links.delete(address);
     }
+    linkCount.set(links.size);
   };
 
   const sample = async (runSignal: AbortSignal): Promise<void> => {
@@ -68,7 +70,8 @@ export const startLinkProbes = (context: ProbesContext) => {
     if (!isDeepStrictEqual(next, facts.get())) facts.set(next);
   };
 
-  runLoop({ name: 'link-probes', everyMs: SAMPLE_INTERVAL_MS, clock, logger, signal, run: sample });
+  const pause = { until: linkCount, unless: () => links.size > 0 };
+  runLoop({ name: 'link-probes', everyMs: SAMPLE_INTERVAL_MS, pause, clock, logger, signal, run: sample });
   runLoop({ name: 'link-targets', everyMs: TARGETS_INTERVAL_MS, clock, logger, signal, run: updateLinks });
   signal.addEventListener('abort', () => {
     for (const link of links.values()) link.stop();

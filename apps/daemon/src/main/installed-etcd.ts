@@ -22,6 +22,8 @@ import type { RunOptions } from './run-options';
 
 /** Each check does a few small reads. The binary is run only if it has changed. */
 const CHECK_INTERVAL_MS = 5_000;
+/** Another binary can appear earlier in the search path at any time. */
+const MAX_PAUSE_MS = 30_000;
 
 /** What the upgrades of 0.5.0 left in the data directory: uploaded packages, and a chosen or copied etcd. */
 const RETIRED_FILES = ['package', 'install-order.json', 'etcd-choice.json', 'etcd-saved'];
@@ -105,10 +107,10 @@ export const watchEtcdVersions = (
   const loop = runLoop({
     ...loopOptions,
     name: 'etcd versions',
-    idleMarker: context.observer.unwatchedIdleMarker,
+    pause: { until: context.observer.changes, unless: context.observer.isViewed, maxMs: MAX_PAUSE_MS },
     run: checkVersion,
   });
-  // The loop above slows down while the cluster status is not being watched. Wake it when the binary changes, so that
+  // The loop above pauses while the cluster is idle. Wake it when the binary changes, so that
   // an administrator who installs a package sees the result in the next status request.
   const checkBinary = async (): Promise<void> => {
     if (lastChecked === null) return;

@@ -26,7 +26,7 @@ import { trackConfirmedReads } from '../platform/store/local-reads';
 type StatusSources = {
   readonly status: () => ClusterStatus;
   readonly etcdStatus: Parameters<typeof createSampler>[0]['etcdStatus'];
-  readonly unwatchedIdleMarker: () => bigint | null;
+  readonly getUnviewedVersion: () => unknown;
   readonly liveBytes: () => number;
   readonly backups: Parameters<typeof createExposition>[1]['backups'];
 };
@@ -70,7 +70,7 @@ export const createInstrumentedEtcd = (
     confirm: (signal) => caStore.get({ signal }),
     etcdStatus: sources.etcdStatus,
     status: sources.status,
-    unwatchedIdleMarker: sources.unwatchedIdleMarker,
+    getUnviewedVersion: sources.getUnviewedVersion,
     quotaBytes: options.quotaBytes,
     liveBytes: sources.liveBytes,
   });

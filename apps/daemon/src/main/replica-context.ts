@@ -64,7 +64,7 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
   const baseContext = createBaseContext(options, deps, {
     status: () => observer.feed.get(),
     etcdStatus: () => observer.etcdStatus(),
-    unwatchedIdleMarker: () => observer.unwatchedIdleMarker(),
+    getUnviewedVersion: () => (observer.isViewed() ? null : observer.changes.get()),
   });
   const { base, instrumented, backupMonitor, reported } = baseContext;
   const { clock, self, stores } = base;
@@ -73,7 +73,7 @@ export const createReplicaContext = (options: RunOptions, deps: ReplicaContextDe
   const observer: Observer = createReplicaObserver(options, deps, { ...baseContext, monitors });
   const operations = createOperations({
     ...base,
-    idleMarker: observer.idleMarker,
+    changes: observer.changes,
     isLeader: () => observer.feed.get().members.some(({ isSelf, isLeader }) => isSelf && isLeader),
     logger: base.logger.child({ component: 'operations' }),
   });

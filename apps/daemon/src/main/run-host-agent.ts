@@ -13,9 +13,11 @@ import { type AgentOptions, startAgent } from '@quorate/agent/run-agent';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { QUORATE_VERSION } from '@quorate/core/version';
+import { createAlarm } from '@quorate/kit/alarm';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';
 import type { Logger } from '@quorate/kit/logger';
+import { wakeOnChange } from '@quorate/kit/wake-on-change';
 import { parseClusterCa } from '@quorate/pki/ca';
 import { readTrust } from '@quorate/pki/ca-trust';
 import { leafFiles } from '@quorate/pki/leaf-files';
@@ -44,8 +46,8 @@ type Role = { readonly replica: ReplicaFile | null; readonly node: NodeIdentity 
 /** `restart` starts a new run in this process. `renew` needs a new process, with the release that is now on disk. */
 type RunResult = 'stopped' | 'restart' | 'renew';
 
-const POLL_MS = 1_000;
-const FIRST_START_POLL_MS = 100;
+/** A watch reports changes of the replica's file. This interval only matters if the watch fails. */
+const POLL_MS = 10_000;
 
 /**
  * Runs the agent until it is stopped, or the host is no longer a node. The agent starts again within this process when
@@ -114,12 +116,17 @@ const runOnce = async (options: HostAgentOptions, config: Config, { replica, nod
     });
     dial(node?.replicaUrls ?? []);
     await options.onStarted?.(node);
+    const alarm = createAlarm(signal, clock);
+    void wakeOnChange(dir, alarm.ring, signal);
+    // The file may have changed while the agent was starting.
+    alarm.ring();
     for (let dialedUrl = ''; ; ) {
       if (file?.member && file.member.url !== dialedUrl) {
         dialedUrl = file.member.url;
         dial([dialedUrl, ...(await readMemberCache(dataDir)).flatMap(({ replicaUrl }) => replicaUrl ?? [])]);
       }
-      await clock.sleep(file?.member === null ? FIRST_START_POLL_MS : POLL_MS, signal);
+      await alarm.sleep(POLL_MS);
+      signal.throwIfAborted();
       // A failing disk must not stop the renewal of HA leases.
       const next: ReplicaFile | null = await readReplicaFile(dataDir).catch(() => file);
       const result = decideRestart(file, next);

@@ -124,7 +124,7 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
     loops.membership = runLoop({
       name: 'membership',
       everyMs,
-      idleMarker: context.observer.idleMarker,
+      pause: { until: context.observer.changes },
       signal: backgroundSignal,
       logger,
       run: modules.cluster.membership.reconcile,
@@ -264,7 +264,7 @@ const startRevocationLoops = ({ context, supervisor, prepared, restartLocalEtcd 
   runLoop({
     name: 'revoked certificates',
     everyMs: REVOCATION_CHECK_INTERVAL_MS,
-    idleMarker: context.observer.idleMarker,
+    pause: { until: context.observer.changes },
     wake,
     signal,
     logger,

@@ -21,6 +21,7 @@ import type { ExternalGate } from '@quorate/kit/external-gate';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Feed } from '@quorate/kit/feed';
 import type { Logger } from '@quorate/kit/logger';
+import type { Changes } from '@quorate/kit/loop';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import type { SnapshotKeys } from '@quorate/pki/snapshot-keys';
@@ -111,10 +112,10 @@ export type ServiceContext = {
     /** Recomputes the cluster status immediately and publishes it to `feed`. */
     readonly rebuildStatus: () => void;
     /**
-     * Returns a value that stays the same while nothing is written and every replica responds. Background loops use it
-     * to detect that the cluster is idle.
+     * Changes within two seconds of any write to etcd or change of the cluster status, and keeps changing while a
+     * replica does not respond. A loop that reads only these can pause until it changes.
      */
-    readonly idleMarker: () => bigint | null;
+    readonly changes: Changes;
   };
   readonly events: {
     readonly record: RecordEvent;

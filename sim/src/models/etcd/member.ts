@@ -44,6 +44,8 @@ export class RunningMember {
   /** The bytes that the database file shows while a client reads a snapshot. */
   pinnedDatabase: Buffer | null = null;
   flushCount = 0;
+  /** The number of client requests by method, and for a read also by its first key. */
+  readonly requestCounts = new Map<string, number>();
   /** Called after entries were applied or a message was processed. */
   readonly observers = new Set<() => void>();
   /** Called only after entries were applied, and at each tick. A member has dozens of watches. */

@@ -69,8 +69,10 @@ const sendSnapshot = ({ member, send, end }: Stream): void => {
 
 const handle = async (stream: Stream, { method, request }: { method: string; request: Uint8Array }, limits: Limits) => {
   const { member, send, end } = stream;
-  const isLocal =
-    method === 'Status' || method === 'Snapshot' || (method === 'Range' && decodeRange(request).isSerializable);
+  const range = method === 'Range' ? decodeRange(request) : null;
+  const label = range === null ? method : `${method} ${range.key}`;
+  member.requestCounts.set(label, (member.requestCounts.get(label) ?? 0) + 1);
+  const isLocal = method === 'Status' || method === 'Snapshot' || range?.isSerializable;
   if (!isLocal && isLearner(member)) throw new EtcdError('rpc not supported for learner', STATUS.unavailable);
   if (method === 'Watch') return watch(stream, request);
   if (method === 'Snapshot') return sendSnapshot(stream);

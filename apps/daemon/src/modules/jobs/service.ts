@@ -186,7 +186,7 @@ const createEngine = (context: JobQueueContext, deps: Pick<JobsEngine, 'findProj
       metrics: context.jobMetrics,
       fenceOffset: context.fencing.current,
       isPaused: (kind) => isPausedByHold(context.restoreHold.feed.get(), kind),
-      idleMarker: observer.idleMarker,
+      changes: observer.changes,
       space: context.space,
       admitOutput: createSpaceCheck(context.space).admitOutput,
     },

@@ -48,6 +48,8 @@ export type FilterSources = {
 };
 
 const CHECK_EVERY_MS = 2_000;
+/** The addresses of this host and of DNS names change without a write. */
+const MAX_PAUSE_MS = 30_000;
 const SEND_TIMEOUT_MS = 15_000;
 /** An unchanged update is sent again after this time, in case a node has lost it. */
 const RESEND_EVERY_MS = 600_000;
@@ -106,7 +108,7 @@ export const startFilterUpdates = (context: FilterUpdatesContext, sources: Filte
   const loop = runLoop({
     name: 'network-filter',
     everyMs: CHECK_EVERY_MS,
-    idleMarker: observer.idleMarker,
+    pause: { until: observer.changes, maxMs: MAX_PAUSE_MS },
     signal,
     logger,
     run,

@@ -9,6 +9,7 @@ import type { NodeInfo } from '@quorate/core/nodes/node';
 import type { Compare, Op } from '@quorate/etcd/api';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
+import { createFeed } from '@quorate/kit/feed';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import * as loops from '@quorate/kit/loop';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
@@ -98,7 +99,7 @@ const startHealth = (state: { nowMs: number; isNodeTrusted: boolean; searchPath:
   const context = {
     ...createContext(() => state.nowMs),
     config: { vms: {} },
-    observer: { rebuildStatus: () => undefined },
+    observer: { rebuildStatus: () => undefined, changes: createFeed(0) },
     searchPath: state.searchPath,
     self: () => ({ name: 'quorate-0' }),
     untilServing: async () => undefined,

@@ -28,7 +28,7 @@ const TRIM_DELAY_MS = 250;
 /** The maximum number of pending entries that this replica has written and not chained yet. */
 const MAX_BACKLOG = 4_000;
 
-type AuditContext = Pick<ServiceContext, 'clock' | 'logger' | 'self' | 'signal' | 'space' | 'stores'>;
+type AuditContext = Pick<ServiceContext, 'clock' | 'logger' | 'observer' | 'self' | 'signal' | 'space' | 'stores'>;
 type AuditOptions = {
   readonly log: AuditLog;
   readonly mayWrite: () => boolean;
@@ -66,7 +66,15 @@ export const createAuditService = (context: AuditContext, { log, mayWrite, secre
     });
     return chaining;
   };
-  const chainLoop = runLoop({ name: 'audit-pending', everyMs: LOOP_INTERVAL_MS, signal, logger, run: chainPending });
+  const pause = { until: context.observer.changes };
+  const chainLoop = runLoop({
+    name: 'audit-pending',
+    everyMs: LOOP_INTERVAL_MS,
+    pause,
+    signal,
+    logger,
+    run: chainPending,
+  });
   const chainSoon = coalesce(() => chainLoop.wake(), { everyMs: CHAIN_DELAY_MS, signal, isLazy: true });
   const append: AuditLog['append'] = (record, other, write) => log.append(record, other, write).finally(trimIfFull);
   const rejections = createRejectionRecorder({
@@ -127,7 +135,8 @@ const startTrimming = (context: AuditContext, mayWrite: () => boolean): (() => v
     }
     if (isAll) trimAllAtMs = systemClock.monotonic() + TRIM_EVERY_MS;
   };
-  const loop = runLoop({ name: 'audit-trim', everyMs: LOOP_INTERVAL_MS, signal, logger, run });
+  const pause = { until: context.observer.changes };
+  const loop = runLoop({ name: 'audit-trim', everyMs: LOOP_INTERVAL_MS, pause, signal, logger, run });
   const trimSoon = coalesce(() => loop.wake(), { everyMs: TRIM_DELAY_MS, signal });
   return () => {
     if (listFull().length > 0) trimSoon();

@@ -64,5 +64,5 @@ export const startEventTrimming = (
     lowestCount = await trimEvents(stores.events, space.budgets.events, runSignal);
     trimAtMs = systemClock.monotonic() + TRIM_EVERY_MS;
   };
-  runLoop({ name: 'event-trim', everyMs: CHECK_EVERY_MS, idleMarker: observer.idleMarker, signal, logger, run });
+  runLoop({ name: 'event-trim', everyMs: CHECK_EVERY_MS, pause: { until: observer.changes }, signal, logger, run });
 };

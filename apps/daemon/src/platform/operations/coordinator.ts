@@ -4,7 +4,7 @@ import { errorChain } from '@quorate/core/errors/app-error';
 import { excludes } from '@quorate/core/tasks/exclusion';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
-import { type Loop, runLoop } from '@quorate/kit/loop';
+import { type Changes, type Loop, runLoop } from '@quorate/kit/loop';
 import { watchForWakeUps } from '../store/wake-watch';
 import { type AdvanceDeps, advance } from './advance';
 import { type OperationDefinition, toOperation } from './definition';
@@ -15,7 +15,8 @@ export type CoordinatorDeps = AdvanceDeps & {
   readonly clock: Pick<Clock, 'monotonic' | 'now' | 'sleep'>;
   readonly definitions: ReadonlyMap<string, OperationDefinition>;
   readonly etcd: Pick<EtcdClient, 'watch'>;
-  readonly idleMarker: () => bigint | null;
+  /** Without it, the loop never pauses. */
+  readonly changes?: Changes;
   readonly isLeader: () => boolean;
   readonly signal: AbortSignal;
   readonly untilServing: (signal: AbortSignal) => Promise<void>;
@@ -71,7 +72,7 @@ export const startCoordinator = (deps: CoordinatorDeps): (() => void) => {
   const loop: Loop = runLoop({
     name: 'operations',
     everyMs: () => (isActive ? ACTIVE_INTERVAL_MS : IDLE_INTERVAL_MS),
-    idleMarker: () => (isActive ? null : deps.idleMarker()),
+    pause: { until: deps.changes, unless: () => isActive },
     backoff: { baseMs: ACTIVE_INTERVAL_MS / 2, maxMs: 2 * ACTIVE_INTERVAL_MS },
     wake: watchForWakeUps(deps.etcd, { prefix: store.prefix, signal: deps.signal }),
     signal: deps.signal,

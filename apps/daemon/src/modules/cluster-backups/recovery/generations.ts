@@ -37,6 +37,8 @@ import { type EvidenceUpdate, type GenerationEvidenceStore, openGenerationEviden
 import { openQuorumHistory, type QuorumHistory } from './quorum-history';
 
 const CHECK_INTERVAL_MS = 5_000;
+/** The members of earlier generations are contacted even while the cluster is idle. */
+const MAX_PAUSE_MS = 29_000;
 const SAVE_INTERVAL_MS = 15_000;
 /** How long a rival is reported after the last contact. Rivals contact each other every few seconds while both run. */
 const RIVAL_EXPIRY_MS = 30_000;
@@ -163,7 +165,7 @@ export const createGenerationMonitor = async (context: GenerationMonitorContext)
         checkLoop = runLoop({
           name: 'generation',
           everyMs: CHECK_INTERVAL_MS,
-          idleMarker: context.observer.idleMarker,
+          pause: { until: context.observer.changes, maxMs: MAX_PAUSE_MS },
           signal,
           logger,
           run: check,

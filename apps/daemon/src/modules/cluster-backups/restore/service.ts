@@ -177,7 +177,10 @@ export const startRestoreService = (context: RestoreModuleContext, options: Rest
   };
   const service = createRestoreService(deps);
   context.operations.registerRestores(service.findPending);
-  runLoop({ name: 'restore', everyMs: FOLLOW_INTERVAL_MS, signal: context.signal, logger, run: service.follow });
+  const isUnfinished = (): boolean => service.isInProgress() || journal.current()?.isReported === false;
+  // The cluster status shows a restore as soon as it is in the journal.
+  const pause = { until: observer.changes, unless: isUnfinished };
+  runLoop({ name: 'restore', everyMs: FOLLOW_INTERVAL_MS, pause, signal: context.signal, logger, run: service.follow });
   const review = createReviewService(context);
   return {
     ...service,

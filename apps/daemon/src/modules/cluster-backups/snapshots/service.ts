@@ -224,6 +224,7 @@ const createVerifyHandler = (context: SnapshotContext) => {
   const corruptCheckLoop = runLoop({
     name: 'corrupt backup check',
     everyMs: CHECK_INTERVAL_MS.max,
+    pause: { until: context.observer.changes },
     signal: context.signal,
     logger,
     run: context.corruptSnapshots.refresh,

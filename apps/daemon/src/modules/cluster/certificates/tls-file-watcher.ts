@@ -2,12 +2,12 @@
  * Loads the operator's TLS files for the public listener and reloads them when they change. An invalid pair never
  * replaces a valid one, because renewal tools write the two files one after the other and can fail unattended.
  */
-import { watch } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { type Loop, runLoop } from '@quorate/kit/loop';
+import { wakeOnChange } from '@quorate/kit/wake-on-change';
 import { readTlsFiles, type TlsFiles, type TlsPair } from '@quorate/pki/tls-files';
 
 /** The poll interval, for file systems that do not report changes, such as network mounts. */
@@ -68,16 +68,4 @@ export const createTlsFileWatcher = ({ files, logger, clock }: TlsFileWatcherDep
       return loop;
     },
   };
-};
-
-/**
- * Calls `wake` on each change in the directory. The directory is watched instead of the file, because tools replace
- * files by renaming. Errors are ignored.
- */
-const wakeOnChange = async (directory: string, wake: () => void, signal: AbortSignal): Promise<void> => {
-  try {
-    for await (const _ of watch(directory, { signal, persistent: false })) wake();
-  } catch {
-    // Polling still detects changes.
-  }
 };

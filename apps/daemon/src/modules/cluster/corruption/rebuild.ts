@@ -151,7 +151,7 @@ export const createRebuilder = (context: CorruptionContext, { createToken, remov
         runLoop({
           name: 'rebuild',
           everyMs: POLL_INTERVAL_MS,
-          idleMarker: observer.idleMarker,
+          pause: { until: observer.changes },
           signal: lifetime,
           logger,
           run: (signal) => rebuildMarkedMembers(guardedRebuild, signal),

@@ -55,23 +55,20 @@ type ChecksDeps = {
 const startChecks = (context: CorruptionContext, { store, stopEtcd }: ChecksDeps): void => {
   const logger = context.logger.child({ component: 'corruption-check' });
   const { dataDir } = context.paths;
-  let lastCheckedIndex: bigint | null = null;
   const pollMarks = async (signal: AbortSignal): Promise<void> => {
-    // A new mark is a Raft log entry, so there is nothing new while the applied index is unchanged.
-    const index = context.observer.etcdStatus()?.raftAppliedIndex ?? null;
-    if (context.corrupt.fence() !== null || (index !== null && index === lastCheckedIndex)) return;
+    if (context.corrupt.fence() !== null) return;
     const records = await store.list({
       serializable: true,
       signal: AbortSignal.any([signal, AbortSignal.timeout(READ_TIMEOUT_MS)]),
     });
     context.corrupt.update(records);
-    lastCheckedIndex = index;
     const localMark = records.find(({ memberId }) => memberId === context.self().memberId);
     if (localMark === undefined || (await readFence(dataDir)) !== null) return;
     logger.error(localMark, "stopping etcd because this member's data is inconsistent with the majority");
     await stopEtcd(await writeFence(dataDir, localMark, context.clock.now()));
   };
-  runLoop({ name: 'fence', everyMs: POLL_INTERVAL_MS, signal: context.signal, logger, run: pollMarks });
+  const pause = { until: context.observer.changes };
+  runLoop({ name: 'fence', everyMs: POLL_INTERVAL_MS, pause, signal: context.signal, logger, run: pollMarks });
   const deps: CheckDeps = {
     etcd: context.etcd,
     store,

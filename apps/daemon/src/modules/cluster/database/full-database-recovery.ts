@@ -134,17 +134,18 @@ export const createFullDatabaseRecovery = (context: RecoveryContext, deps: Defra
     start: (): void => {
       const backoff = createBackoff(BACKOFF);
       let notBefore = 0;
+      const hasAlarm = (): boolean => observer.feed.get().healthChecks.some(({ code }) => code === 'ALARM_NOSPACE');
       const run = (): void => {
-        const { healthChecks, leaderId } = observer.feed.get();
-        if (!healthChecks.some(({ code }) => code === 'ALARM_NOSPACE')) {
+        if (!hasAlarm()) {
           if (clock.monotonic() >= notBefore) backoff.reset();
           return;
         }
-        if (leaderId !== self().memberId || isRunning() || clock.monotonic() < notBefore) return;
+        if (observer.feed.get().leaderId !== self().memberId || isRunning() || clock.monotonic() < notBefore) return;
         notBefore = clock.monotonic() + backoff.next();
         begin();
       };
-      runLoop({ name: 'full database recovery', everyMs: CHECK_INTERVAL_MS, signal, logger, run });
+      const pause = { until: observer.changes, unless: hasAlarm };
+      runLoop({ name: 'full database recovery', everyMs: CHECK_INTERVAL_MS, pause, signal, logger, run });
     },
   };
 };

@@ -102,6 +102,11 @@ export const startLeadershipLoop = (
   runLoop({
     name: 'leadership',
     everyMs: () => (isReluctant(getSelf()) ? INTERVAL_MS.reluctant : sampler.nextDelayMs()),
+    // The leader of several members measures for how long they have been healthy.
+    pause: {
+      until: observer.changes,
+      unless: () => isReluctant(getSelf()) || (leaderStatus !== null && observer.members().length > 1),
+    },
     backoff: { baseMs: INTERVAL_MS.reluctant, maxMs: 5_000 },
     signal: context.signal,
     logger: context.logger.child({ component: 'replica-maintenance' }),

@@ -286,6 +286,30 @@ describe('the poll interval', () => {
   });
 });
 
+describe('the feed of changes', () => {
+  it('stands still while the cluster is idle, and changes after a write', async () => {
+    const memberList: EtcdClient['memberList'] = async (call) =>
+      (await etcd.memberList(call)).filter(({ isLearner }) => !isLearner);
+    const observer = createTestObserver({ etcd: { status: etcd.status, memberList } });
+    const pollChanges = async (): Promise<boolean> => {
+      const before = observer.changes.get();
+      await observer.poll(NEVER);
+      return observer.changes.get() !== before;
+    };
+    await expect.poll(pollChanges, { timeout: 10_000 }).toBe(false);
+    await etcd.txn({ compares: [], then: [{ kind: 'put', key: '/unrelated', value: new Uint8Array(1) }] });
+    expect(await pollChanges()).toBe(true);
+  });
+
+  it('keeps changing while a member does not respond', async () => {
+    await writeJoin();
+    peer.script(() => 'cut');
+    const observer = createTestObserver();
+    for (let poll = 0; poll < 4; poll += 1) await observer.poll(NEVER);
+    expect(observer.changes.get()).toBe(4);
+  });
+});
+
 const getEtcdStats = (observer: Observer): unknown => {
   const { dbSizeBytes, raftAppliedIndex } = observer.etcdStatus() ?? {};
   return { dbSizeBytes, raftAppliedIndex };

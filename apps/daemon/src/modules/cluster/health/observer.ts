@@ -14,6 +14,8 @@ import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import type { ClusterClock } from '@quorate/kit/cluster-clock';
 import { createFeed, type Feed } from '@quorate/kit/feed';
+import type { Changes } from '@quorate/kit/loop';
+import { memoizeByObject } from '@quorate/kit/memoize';
 import type { DutiesStore } from '../definitions/duties';
 import { listFormerPublicUrls, type ReplicasStore } from '../definitions/replica';
 import type { JoinsStore } from '../join/store';
@@ -61,16 +63,10 @@ export type Observer = {
   readonly nextPollDelayMs: () => number;
   /** Notes that a client is viewing the status, which keeps the short poll interval for a while. */
   readonly markViewed: () => void;
-  /**
-   * Returns the applied Raft index while nothing is written and all replicas respond, or null otherwise. Loops use it
-   * to skip work while the cluster is idle.
-   */
-  readonly idleMarker: () => bigint | null;
-  /**
-   * Like `idleMarker`, but also returns null while a client views the status. It is for loops that check state that is
-   * not in the Raft log.
-   */
-  readonly unwatchedIdleMarker: () => bigint | null;
+  /** Changes with each poll, except while nothing is written, all replicas respond and the status stays the same. */
+  readonly changes: Changes;
+  /** Returns true if a client has recently requested the status. */
+  readonly isViewed: () => boolean;
   /** Rebuilds the status without polling. Call it when one of the external facts has changed. */
   readonly rebuildStatus: () => void;
   /** Returns the last report of another replica, or null if it has never responded. */
@@ -111,10 +107,6 @@ export const createObserver = (deps: ObserverDeps, cachedMembers: readonly Cache
   let isIdle = false;
   let viewedAtMs = Number.NEGATIVE_INFINITY;
 
-  const idleMarker = () =>
-    isIdle && peerErrors.size === 0 && [...peerReports.values()].every(({ isFresh }) => isFresh)
-      ? (etcd?.raftAppliedIndex ?? null)
-      : null;
   const isViewed = (): boolean => deps.clock.monotonic() - viewedAtMs <= VIEWED_FOR_MS;
 
   const buildStatus = (): ClusterStatus => {
@@ -128,6 +120,9 @@ export const createObserver = (deps: ObserverDeps, cachedMembers: readonly Cache
     });
   };
   const feed = createFeed(buildStatus());
+  const changes = createFeed(0);
+  const serialize = memoizeByObject(serializeWithoutTimings);
+  let polled = feed.get();
 
   const readStored = createStoredStateReader(deps);
   const readLists = async (previousStatus: EtcdStatus | null, signal: AbortSignal): Promise<void> => {
@@ -155,8 +150,8 @@ export const createObserver = (deps: ObserverDeps, cachedMembers: readonly Cache
 
   return {
     feed,
-    idleMarker,
-    unwatchedIdleMarker: () => (isViewed() ? null : idleMarker()),
+    changes,
+    isViewed,
     rebuildStatus: () => feed.set(buildStatus()),
     getPeerReport: (memberId) => peerReports.get(memberId) ?? null,
     isResponding: contacts.isResponding,
@@ -192,7 +187,10 @@ export const createObserver = (deps: ObserverDeps, cachedMembers: readonly Cache
       recordJoinProgress(history, { joins, peerReports, nowMs: deps.clock.now() });
       const next = buildStatus();
       isIdle = etcd !== null && etcd !== previousStatus && isSameLog(etcd, previousStatus) && isStable(next);
-      if (shouldPublish(feed.get(), next)) feed.set(next);
+      if (serialize(next) !== serialize(feed.get()) || isRepublishDue(feed.get(), next)) feed.set(next);
+      const isEveryPeerFresh = peerErrors.size === 0 && [...peerReports.values()].every(({ isFresh }) => isFresh);
+      if (!isIdle || !isEveryPeerFresh || serialize(next) !== serialize(polled)) changes.set(changes.get() + 1);
+      polled = next;
     },
   };
 };
@@ -281,6 +279,7 @@ const shortenForSilentMembers = (intervalMs: number, reports: readonly PeerRepor
 
 const isSameLog = (current: EtcdStatus, previous: EtcdStatus | null): boolean =>
   current.raftAppliedIndex === previous?.raftAppliedIndex &&
+  current.dbInUseBytes === previous.dbInUseBytes &&
   current.raftTerm === previous.raftTerm &&
   current.leaderId === previous.leaderId;
 
@@ -330,13 +329,9 @@ const recordJoinProgress = (
   }
 };
 
-/**
- * Returns whether to publish a new status: either something other than timestamps and latencies has changed, or five
- * seconds have passed.
- */
-const shouldPublish = (previousStatus: ClusterStatus, after: ClusterStatus): boolean =>
-  serializeWithoutTimings(previousStatus) !== serializeWithoutTimings(after) ||
-  Date.parse(after.observedAt) - Date.parse(previousStatus.observedAt) >= 5_000;
+/** A status in which only timestamps and latencies have changed is published every five seconds. */
+const isRepublishDue = (published: ClusterStatus, next: ClusterStatus): boolean =>
+  Date.parse(next.observedAt) - Date.parse(published.observedAt) >= 5_000;
 const serializeWithoutTimings = (status: ClusterStatus): string =>
   JSON.stringify({
     ...status,

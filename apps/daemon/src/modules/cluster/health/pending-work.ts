@@ -194,8 +194,8 @@ export const startPendingWorkLoops = ({
   signal,
   pendingWork,
 }: Pick<ServiceContext, 'logger' | 'observer' | 'signal'> & { readonly pendingWork: PendingWorkMonitor }): void => {
-  // Polls must not be skipped while jobs are held back, because consecutive polls are counted.
-  const idleMarker = () => (pendingWork.hasWaits() ? null : observer.idleMarker());
-  runLoop({ name: 'pending work check', everyMs: POLL_INTERVAL_MS, idleMarker, signal, logger, run: pendingWork.poll });
+  // Polls must not pause while jobs are held back, because consecutive polls are counted.
+  const pause = { until: observer.changes, unless: pendingWork.hasWaits };
+  runLoop({ name: 'pending work check', everyMs: POLL_INTERVAL_MS, pause, signal, logger, run: pendingWork.poll });
   runLoop({ name: 'replica-bound schedules', everyMs: REWATCH_DELAY_MS, signal, logger, run: pendingWork.follow });
 };

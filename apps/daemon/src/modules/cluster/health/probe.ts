@@ -8,7 +8,6 @@
  */
 import { isAppError } from '@quorate/core/errors/app-error';
 import { isEtcdFailure } from '@quorate/etcd/errors';
-import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import { UNREACHABLE_MS } from './cluster-status';
 
@@ -97,7 +96,7 @@ export const createProbe = (clock: Pick<Clock, 'monotonic'>, { startsDown }: { r
       );
       isTimely = false;
       silentMs ??= 0;
-      await raceAbort(extra ?? pending, withTimeout(undefined, TIMELY_MS)).catch(() => undefined);
+      await waitAtMost(extra ?? pending, TIMELY_MS);
       signal.throwIfAborted();
       return silentMs === null;
     },
@@ -133,6 +132,17 @@ export const createProbe = (clock: Pick<Clock, 'monotonic'>, { startsDown }: { r
   };
 };
 export type Probe = ReturnType<typeof createProbe>;
+
+/** Unlike a timeout signal, this leaves no timer behind, which would wake an idle replica after each poll. */
+const waitAtMost = (work: Promise<void>, ms: number): Promise<void> =>
+  new Promise((resolve) => {
+    const finish = (): void => {
+      clearTimeout(timer);
+      resolve();
+    };
+    const timer = setTimeout(finish, ms).unref();
+    work.then(finish, finish);
+  });
 
 const silenceLimitMs = (slowestMs: number): number =>
   Math.min(SILENCE_LIMIT_MS.max, Math.max(SILENCE_LIMIT_MS.min, SILENCE_PER_RESPONSE * slowestMs));

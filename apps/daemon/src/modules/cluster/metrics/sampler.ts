@@ -10,14 +10,11 @@ import { addSizePoint, forecastFull, type SizePoint } from '@quorate/core/health
 import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
 import { computePeerLinks, type EtcdMetrics } from '@quorate/etcd/parse-metrics';
 import { percentile } from '@quorate/host/percentile';
-import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 
 export const SAMPLE_INTERVAL_MS = 5_000;
 /** The number of write durations kept per sample. It is enough for a 99th percentile and bounds memory use. */
 const MAX_WRITES = 512;
-/** A linearizable read that takes longer than this counts as failed, like any other etcd call. */
-const READ_TIMEOUT_MS = 5_000;
 /**
  * While the cluster is idle, etcd's metrics are scraped only once in this many samples. They change little then, and a
  * scrape costs etcd more than a second of idling does.
@@ -27,15 +24,12 @@ const IDLE_SAMPLES_PER_SCRAPE = 6;
 type SamplerDeps = {
   readonly clock: Clock;
   readonly readMetrics: (signal: AbortSignal) => Promise<EtcdMetrics>;
-  /** Performs any linearizable read. */
+  /** Performs any linearizable read, with the etcd client's timeout. */
   readonly confirm: (signal: AbortSignal) => Promise<unknown>;
   readonly etcdStatus: () => EtcdStatus | null;
   readonly status: () => ClusterStatus;
-  /**
-   * Returns a value that stays the same while nothing is written, all replicas respond and nobody views the status.
-   * Returns null otherwise.
-   */
-  readonly unwatchedIdleMarker?: () => bigint | null;
+  /** Returns the value of the observer's `changes`, or null while a client views the status. */
+  readonly getUnviewedVersion?: () => unknown;
   readonly quotaBytes: number;
   /** Returns the space that compaction and eviction could not free. */
   readonly liveBytes: () => number;
@@ -68,19 +62,19 @@ export const createSampler = (deps: SamplerDeps): Sampler => {
   let writeCount = 0;
   let fullInMs: number | null = null;
   let sampleListener: (sample: EtcdSample) => void = () => undefined;
-  let lastScrape: { readonly marker: bigint | null; samplesSince: number } = { marker: null, samplesSince: 0 };
+  let lastScrape: { readonly version: unknown; samplesSince: number } = { version: null, samplesSince: 0 };
   const readMetrics = async (signal: AbortSignal): Promise<EtcdMetrics | null> => {
-    const marker = deps.unwatchedIdleMarker?.() ?? null;
+    const version = deps.getUnviewedVersion?.() ?? null;
     lastScrape.samplesSince += 1;
     if (
       previousMetrics !== null &&
-      marker !== null &&
-      marker === lastScrape.marker &&
+      version !== null &&
+      version === lastScrape.version &&
       lastScrape.samplesSince < IDLE_SAMPLES_PER_SCRAPE &&
       links.every(({ isUp }) => isUp)
     )
       return previousMetrics;
-    lastScrape = { marker, samplesSince: 0 };
+    lastScrape = { version, samplesSince: 0 };
     return deps.readMetrics(signal).catch(() => null);
   };
 
@@ -129,7 +123,7 @@ export const createSampler = (deps: SamplerDeps): Sampler => {
 const timeRead = async (deps: SamplerDeps, signal: AbortSignal): Promise<number | null> => {
   const startedAt = deps.clock.monotonic();
   try {
-    await deps.confirm(withTimeout(signal, READ_TIMEOUT_MS));
+    await deps.confirm(signal);
     return Math.round((deps.clock.monotonic() - startedAt) * 100) / 100;
   } catch {
     return null;

@@ -112,7 +112,8 @@ const createSettingsFollower = (deps: FollowerDeps) => {
       runLoop({
         name: 'cluster settings',
         everyMs: () => (isWaiting() ? INTERVAL_MS.waiting : INTERVAL_MS.idle),
-        idleMarker: () => (isWaiting() ? null : observer.idleMarker()),
+        // The cluster key decrypts the secret settings, and arrives without a write.
+        pause: { until: observer.changes, unless: () => isWaiting() || problems.SETTINGS_NOT_APPLIED.length > 0 },
         wake: watchForWakeUps(etcd, { prefix: keys.settings, signal }),
         signal,
         logger,

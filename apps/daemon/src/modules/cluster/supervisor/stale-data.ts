@@ -131,7 +131,15 @@ const trackLogPositions = ({ logger, observer, signal }: StaleDataContext, posit
     }
     await positions.save();
   };
-  runLoop({ name: 'member log position tracking', everyMs: RECORD_INTERVAL_MS, signal, logger, run: recordPositions });
+  const pause = { until: observer.changes };
+  runLoop({
+    name: 'member log position tracking',
+    everyMs: RECORD_INTERVAL_MS,
+    pause,
+    signal,
+    logger,
+    run: recordPositions,
+  });
 };
 
 type IndexComparison = { readonly ownIndex: bigint; readonly newest: bigint };

@@ -29,5 +29,5 @@ export const startDeviceHealth = (context: HealthContext, { listHosts, readRecor
     publishProblems({ HOST_DEVICE_MISSING: findMissingDevices(definitions, new Map(hardware)) });
   };
   const { logger, observer, signal } = context;
-  runLoop({ name: 'device-health', everyMs: TICK_MS, idleMarker: observer.idleMarker, signal, logger, run });
+  runLoop({ name: 'device-health', everyMs: TICK_MS, pause: { until: observer.changes }, signal, logger, run });
 };

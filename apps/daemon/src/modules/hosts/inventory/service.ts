@@ -71,7 +71,7 @@ export const startInventory = (context: InventoryContext, deps: InventoryDeps) =
     deps.publishProblems(findHostProblems(online.flatMap(({ name }) => records.get(name) ?? [])));
   };
   const { logger, observer, signal } = context;
-  runLoop({ name: 'host-health', everyMs: TICK_MS, idleMarker: observer.idleMarker, signal, logger, run: publish });
+  runLoop({ name: 'host-health', everyMs: TICK_MS, pause: { until: observer.changes }, signal, logger, run: publish });
 
   return {
     /** Returns the stored records by name, including those of hosts that have recently left the cluster. */
@@ -177,8 +177,8 @@ const startObserving = (context: InventoryContext, { listHosts, observe, readRec
       if (found !== null) await retireRecord(context, found, signal);
     }
   };
-  const { idleMarker } = observer;
-  runLoop({ name: 'host-reports', everyMs: TICK_MS, idleMarker, signal: context.signal, logger, run });
+  const pause = { until: observer.changes, maxMs: OBSERVE_INTERVAL_MS / 2 };
+  runLoop({ name: 'host-reports', everyMs: TICK_MS, pause, signal: context.signal, logger, run });
 };
 
 const retireRecord = async (

@@ -13,15 +13,20 @@ import { createStorageStore } from '../../storage/replicated/store';
 type TargetsContext = Pick<ServiceContext, 'clock' | 'etcd' | 'observer' | 'signal'>;
 type TargetsDeps = Pick<NodesModule, 'getLinkAddress' | 'links'> & Pick<StorageDeps, 'pools'>;
 
-/** All nodes share one read of the storage hosts for this long. */
+/** All nodes share one read of the storage hosts for this long, and after that until the cluster changes. */
 const MAX_AGE_MS = 9_000;
 
 export const serveProbeTargets = (context: TargetsContext, deps: TargetsDeps): void => {
   const { clock, observer } = context;
-  let cached: { readonly atMs: number; readonly storage: ReturnType<typeof readStorage> } | undefined;
+  let cached: { readonly atMs: number; version: unknown; readonly storage: ReturnType<typeof readStorage> } | undefined;
   deps.links.handle(nodeRequests.probeTargets, async (_input, { node }) => {
-    if (cached === undefined || clock.monotonic() - cached.atMs > MAX_AGE_MS)
-      cached = { atMs: clock.monotonic(), storage: readStorage(context, deps) };
+    const version = observer.changes.get();
+    if (cached === undefined || (cached.version !== version && clock.monotonic() - cached.atMs > MAX_AGE_MS)) {
+      const entry = { atMs: clock.monotonic(), version, storage: readStorage(context, deps) };
+      // A failure is not kept while the cluster is idle.
+      entry.storage.catch(() => Object.assign(entry, { version: null }));
+      cached = entry;
+    }
     const { addresses, clients } = await cached.storage;
     const replicas = observer.feed.get().members.filter(({ role }) => role !== 'learner');
     const urls = new Map(replicas.map(({ name, replicaUrl }) => [name, replicaUrl]));

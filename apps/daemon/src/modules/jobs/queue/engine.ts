@@ -52,7 +52,7 @@ export type EngineDeps = {
   readonly vault?: PayloadVault;
   /** The fencing offset as last read. Null or absent means that none is stored. */
   readonly fenceOffset?: () => FenceOffset | null;
-  readonly idleMarker?: WorkerDeps['idleMarker'];
+  readonly changes?: WorkerDeps['changes'];
   /** The budgets of the backlog and the history. By default, neither is limited in size. */
   readonly space?: WorkerDeps['space'];
   readonly admitOutput?: WorkerDeps['admitOutput'];

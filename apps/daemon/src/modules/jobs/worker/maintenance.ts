@@ -39,7 +39,7 @@ const IDLE_INTERVAL_MS = 3_600_000;
 
 /** Starts the maintenance loops, which stop when the worker session ends. */
 export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession): readonly Loop[] => {
-  const { etcd, clock, logger, queueCache, idleMarker: calm = () => null } = workerDeps;
+  const { etcd, clock, logger, queueCache, changes } = workerDeps;
   const { signal, worker, options } = session;
   const isPrimary = (): boolean => queueCache.workerList().workers[0] === worker.id;
   const deps = {
@@ -59,14 +59,14 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
     ...common,
     name: 'job recovery',
     everyMs: () => (recovery.isInProgress() ? RECOVERY_EVERY_MS : POLL_INTERVAL_MS),
-    idleMarker: () => (recovery.isInProgress() ? null : calm()),
+    pause: { until: changes, unless: recovery.isInProgress },
     run: recovery.runOnce,
   });
   const dueLoop = runLoop({
     ...common,
     name: 'due jobs',
     everyMs: due.nextDelayMs,
-    idleMarker: () => (due.isAnyWaiting() ? null : calm()),
+    pause: { until: changes, unless: due.isAnyWaiting },
     jitter: 0,
     run: due.runOnce,
     wake: due.watchEarlierJobs(signal),
@@ -82,7 +82,7 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
     ...common,
     name: 'job outcomes',
     everyMs: POLL_INTERVAL_MS,
-    idleMarker: calm,
+    pause: { until: changes },
     wake: watchUnreported(workerDeps, signal),
     run: () => isPrimary() && reportOutcomes(workerDeps, signal),
   });
@@ -109,7 +109,7 @@ export const startMaintenance = (workerDeps: WorkerDeps, session: WorkerSession)
     ...common,
     name: 'job dependencies',
     everyMs: POLL_INTERVAL_MS,
-    idleMarker: () => (workerDeps.dependents.isAnyWaiting() ? null : calm()),
+    pause: { until: changes, unless: workerDeps.dependents.isAnyWaiting },
     run: () => isPrimary() && workerDeps.dependents.sweep(signal),
   });
   return [recoveryLoop, dueLoop, cancelLoop, evictionLoop, reportLoop, dependencyLoop];

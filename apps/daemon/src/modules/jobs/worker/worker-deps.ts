@@ -1,6 +1,7 @@
 /** The types that the parts of a built-in worker share. */
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
+import type { Changes } from '@quorate/kit/loop';
 import type { EventLog } from '../../../platform/events/event-log';
 import type { SharedLease } from '../../../platform/store/records';
 import type { AnyJobKind } from '../job-kind';
@@ -35,8 +36,8 @@ export type WorkerDeps = {
   readonly admitOutput?: ((bytes: number, signal: AbortSignal) => Promise<boolean>) | undefined;
   /** Receives the events about failed jobs. Without it, no events are recorded. */
   readonly events?: Pick<EventLog, 'toPut'> | undefined;
-  /** Returns a value that stays the same while nothing is written to etcd, so that loops can skip idle iterations. */
-  readonly idleMarker?: (() => bigint | null) | undefined;
+  /** Changes after each write to etcd. Without it, the maintenance loops never pause. */
+  readonly changes?: Changes | undefined;
 };
 
 /**

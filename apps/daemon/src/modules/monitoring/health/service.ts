@@ -90,9 +90,10 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
   );
 
   let lastInputs: readonly unknown[] = [];
-  let overdueDueAtMs = 0;
+  let overdueCheck: { readonly version: unknown; readonly dueAtMs: number } | null = null;
   const readStoredState = async (runSignal: AbortSignal): Promise<void> => {
     await context.untilServing(runSignal);
+    const version = observer.changes.get();
     const nodes = await listNodes(runSignal);
     hasNodes = nodes.length > 0;
     if (!hasNodes) {
@@ -123,16 +124,17 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
     }
     publish(await findRepositoryProblems(context, { nodes, pools }, runSignal));
     publish({ PROJECT_OVER_QUOTA: await findExceededQuotas(context.resources, runSignal) });
-    if (clock.monotonic() < overdueDueAtMs) return;
+    if (clock.monotonic() < (overdueCheck?.dueAtMs ?? 0)) return;
     publish({ VM_BACKUP_OVERDUE: await findOverdue(runSignal) });
-    overdueDueAtMs = clock.monotonic() + OVERDUE_INTERVAL_MS;
+    overdueCheck = { version, dueAtMs: clock.monotonic() + OVERDUE_INTERVAL_MS };
   };
   const checkPools = (): void => {
     for (const check of poolMonitor.checkDuePools()) void check.then(publishPools);
   };
-  const { idleMarker } = observer;
+  const isOverdueCheckBehind = (): boolean => hasNodes && overdueCheck?.version !== observer.changes.get();
+  const pause = { until: observer.changes, unless: isOverdueCheckBehind };
   const everyMs = STORED_STATE_INTERVAL_MS;
-  const loop = runLoop({ name: 'compute-health', everyMs, idleMarker, signal, logger, run: readStoredState });
+  const loop = runLoop({ name: 'compute-health', everyMs, pause, signal, logger, run: readStoredState });
   // This loop needs no quorum and must run while the cluster is idle.
   runLoop({ name: 'pool-health', everyMs: POOL_ROUND_INTERVAL_MS, signal, logger, run: checkPools });
   const checkImages = async () => hasNodes && publish({ IMAGE_UNAVAILABLE: await deps.findUnavailableImages(signal) });

@@ -84,7 +84,8 @@ export const startLoadBalancersService = (context: Context, deps: Deps) => {
     const isLeader = observer.feed.get().members.some((member) => member.isSelf && member.isLeader);
     if (balancers.length > 0 && isLeader && gate.isOpen()) await monitor(getCluster(), signal);
   };
-  runLoop({ name: 'load-balancers', everyMs: MONITOR_INTERVAL_MS, signal: context.signal, logger, run });
+  const pause = { until: observer.changes, unless: () => store.cache.all().length > 0 };
+  runLoop({ name: 'load-balancers', everyMs: MONITOR_INTERVAL_MS, pause, signal: context.signal, logger, run });
 
   return {
     api: createResourceService(context, loadBalancerResource, {

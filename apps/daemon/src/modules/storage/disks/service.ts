@@ -84,6 +84,6 @@ const startMounting = (context: DisksContext, deps: ServiceDeps): void => {
       retryAt.set(name, clock.monotonic() + RETRY_MOUNT_MS);
     }
   };
-  const { idleMarker } = observer;
-  runLoop({ name: 'nfs-mounts', everyMs: TICK_MS, idleMarker, signal: context.signal, logger, run });
+  const pause = { until: observer.changes, unless: () => retryAt.size > 0 };
+  runLoop({ name: 'nfs-mounts', everyMs: TICK_MS, pause, signal: context.signal, logger, run });
 };

@@ -132,9 +132,9 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
     if (isConfirmed(facts, deps.clock.monotonic())) publishProblems({ ...facts, ...poolProblems });
   };
   const reconcile = createReconciler(deps, observer);
-  // Ceph changes without a write to etcd, so the loops can skip ticks only while there is no record.
-  const idleMarker = () => (hasRecord ? null : deps.observer.idleMarker());
-  const options = { everyMs: TICK_MS, idleMarker, signal: deps.signal, logger };
+  // Ceph changes without a write to etcd, so the loops can pause only while there is no record.
+  const pause = { until: deps.observer.changes, unless: () => hasRecord };
+  const options = { everyMs: TICK_MS, pause, signal: deps.signal, logger };
   const bypassRound = createBypassRound(deps, observer);
   const bypass = runLoop({
     ...options,

@@ -38,7 +38,6 @@ export const createManualOperations = (etcd: EtcdClient, generation = 1) => {
   const context = { etcd, generation, signal, clock: systemClock, events: { toPut }, logger: silentLogger };
   const operations = createOperations({
     ...context,
-    idleMarker: () => null,
     isLeader: () => true,
     untilServing: async () => undefined,
   });

@@ -13,7 +13,7 @@ import type { AcmeStore, StoredAcme } from './store';
 
 export type AcmeLoopsContext = OrderContext &
   Pick<ServiceContext, 'config' | 'signal'> & {
-    readonly observer: Pick<ServiceContext['observer'], 'idleMarker'>;
+    readonly observer: Pick<ServiceContext['observer'], 'changes'>;
     readonly acmeCertificate: ServedCertificate;
   };
 
@@ -88,11 +88,13 @@ export const createAcmeLoops = (
     requirePort: listener.requireAvailable,
     start: (): void => {
       const options = { everyMs: INTERVAL_MS, signal, logger, clock };
-      const orders = runLoop({ ...options, name: 'ACME orders', run: order });
+      const until = context.observer.changes;
+      const isConfigured = (): boolean => (stored?.config ?? null) !== null;
+      const orders = runLoop({ ...options, name: 'ACME orders', pause: { until, unless: isConfigured }, run: order });
       const records = runLoop({
         ...options,
         name: 'ACME certificate',
-        idleMarker: context.observer.idleMarker,
+        pause: { until, unless: () => problems.size > 0 },
         wake: watchForWakeUps(etcd, { prefix: keys.acme, signal }),
         run: () => applyRecords().then(orders.wake),
       });

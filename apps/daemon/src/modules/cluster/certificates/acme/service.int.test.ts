@@ -11,6 +11,7 @@ import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-
 import { untilAborted } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { createExternalGate } from '@quorate/kit/external-gate';
+import { createFeed } from '@quorate/kit/feed';
 import { silentLogger } from '@quorate/kit/logger';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { createClusterCa } from '@quorate/pki/ca';
@@ -87,7 +88,7 @@ const startReplica = async (
     events: { record: () => undefined },
     gate,
     logger: silentLogger,
-    observer: { idleMarker: () => null },
+    observer: { changes: createFeed(0) },
     self: () => ({ memberId: '1', name: 'n1', replicaUrl: '', publicUrl: null }),
     signal: stopped.signal,
   };
