@@ -2,7 +2,8 @@
  * One registration of a worker, from `register` until the worker stops or loses its lease. Three loops send sync
  * requests:
  *
- * - The claim loop asks for jobs whenever the worker has capacity. Its requests also carry the pending reports.
+ * - The claim loop grants the worker's capacity as credit, which stands between its requests. The replica claims new
+ *   jobs with that credit when it stores them. The requests also carry the pending reports.
  * - The report loop sends the reports that arise while the claim loop is waiting for jobs or for capacity.
  * - The lease loop renews the lease if no other request has done so recently.
  */
@@ -67,10 +68,12 @@ type Session = SessionOptions & {
   /** Aborts with `stopping` or `ended`. */
   readonly interrupted: AbortSignal;
   readonly wakeups: { readonly claim: Wakeup; readonly report: Wakeup; readonly drain: Wakeup };
-  /** When the last acknowledged request was sent. The lease is known to be valid only for its duration from then. */
+  /** The earliest time at which the lease may last have been renewed. It is valid for its duration from then. */
   readonly lease: { renewedAtMs: number };
   /** True while the claim loop pauses before its next request, which takes the pending reports. */
   isPacing: boolean;
+  /** The turn of the latest response to a claim. It is cleared after an error, because older replicas reject it. */
+  turn: string | undefined;
 };
 
 /**
@@ -103,6 +106,7 @@ export const runSession = async (options: SessionOptions): Promise<void> => {
     wakeups,
     lease,
     isPacing: false,
+    turn: undefined,
   };
   const loops = Promise.all([sendReports(session), keepLease(session)]);
   const unsubscribe = onAbort(stopping, () => runner.abortRunning(ABORT_REASONS.stopping));
@@ -141,12 +145,13 @@ type SyncRequest = { readonly taken: TakenReports; readonly claim?: SyncInput['c
  * pending again.
  */
 const sync = async (session: Session, { taken, claim, signal }: SyncRequest): Promise<number> => {
-  const { id, held, runner, lease } = session;
+  const { id, turn, held, runner, lease } = session;
   const sentAtMs = session.ports.now();
   const response = await session.api.workers.sync
-    .mutate({ id, reports: [...taken.values()], ...(claim && { claim }) }, { signal })
+    .mutate({ id, turn, reports: [...taken.values()], ...(claim && { claim }) }, { signal })
     .catch((thrown: unknown) => {
       const error = toClientError(thrown);
+      session.turn = undefined;
       if (INVALID_REQUEST_CODES.has(error.code)) held.isolate(taken, error);
       else held.restore(taken);
       if (error.code === 'WORKER_UNKNOWN') {
@@ -155,7 +160,10 @@ const sync = async (session: Session, { taken, claim, signal }: SyncRequest): Pr
       }
       throw thrown;
     });
-  lease.renewedAtMs = Math.max(lease.renewedAtMs, sentAtMs);
+  if (claim !== undefined) session.turn = response.turn;
+  // A replica that has renewed the lease a moment ago does not renew it again, and reports a shorter lease.
+  const renewedAtMs = sentAtMs - (session.leaseSeconds - response.leaseSeconds) * 1_000;
+  lease.renewedAtMs = Math.max(lease.renewedAtMs, renewedAtMs);
   held.acknowledge(taken);
   for (const { jobId, error } of response.rejected) {
     const entry = held.byId.get(jobId);
@@ -201,6 +209,7 @@ const claimJobs = async (session: Session): Promise<void> => {
     } else {
       const taken = held.take('with-claim');
       const claim = { ...describeClaim(session, taken), max, wait: WAIT_SECONDS };
+      const hasOptionalFields = taken.size > 0 || session.turn !== undefined;
       isResponseLost = false;
       try {
         // A request with reports returns promptly, so a graceful shutdown lets it finish.
@@ -209,8 +218,8 @@ const claimJobs = async (session: Session): Promise<void> => {
       } catch (thrown) {
         isResponseLost = true;
         const { code } = toClientError(thrown);
-        const mayBlameReport = taken.size > 0 && INVALID_REQUEST_CODES.has(code);
-        if (FATAL_CODES.has(code) && !mayBlameReport) throw thrown;
+        const mayPassWithoutThem = hasOptionalFields && INVALID_REQUEST_CODES.has(code);
+        if (FATAL_CODES.has(code) && !mayPassWithoutThem) throw thrown;
         await pauseAfter(session, thrown, finished);
       }
     }

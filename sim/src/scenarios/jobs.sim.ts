@@ -19,11 +19,14 @@ type Holders = Map<string, Map<bigint, string>>;
 /** Runs an external worker until the simulation ends. It completes each job with the fencing token as the result. */
 const runWorker = async (api: Api, name: string, holders: Holders): Promise<never> => {
   let id: string | undefined;
+  let turn: string | undefined;
   for (;;)
     try {
       id ??= (await api.workers.register.mutate({ name, lease: 30 })).id;
-      const { jobs } = await api.workers.claim.mutate({ id, kinds: [EXTERNAL_KIND], max: 2, wait: 5, holding: [] });
-      for (const { job, fence } of jobs) {
+      const claim = { kinds: [EXTERNAL_KIND], max: 2, wait: 5, holding: [] };
+      const response = await api.workers.sync.mutate({ id, turn, claim });
+      turn = response.turn;
+      for (const { fence, ...job } of response.jobs) {
         const fences = holders.get(job.id) ?? new Map<bigint, string>();
         if ((fences.get(BigInt(fence)) ?? id) !== id) violate(`two workers hold job ${job.id} with one token`);
         holders.set(job.id, fences.set(BigInt(fence), id));

@@ -166,6 +166,13 @@ export type JobReport = z.output<typeof JobReportSchema>;
  */
 export const SyncWorkerInputSchema = z.object({
   id: WorkerIdSchema,
+  turn: z
+    .string()
+    .max(64)
+    .optional()
+    .describe(
+      'The `turn` of the latest response to a claim. With it, the unused part of `claim.max` stands as credit for one second after the response. New jobs are claimed with that credit, and the next response returns them even if they exceed its own `claim.max`.',
+    ),
   reports: z
     .array(JobReportSchema)
     .max(SYNC_LIMITS.reports)
@@ -205,8 +212,11 @@ export const AssignedJobSchema = z.object({
 export type AssignedJob = z.infer<typeof AssignedJobSchema>;
 export const SyncWorkerOutputSchema = z.object({
   jobs: z.array(AssignedJobSchema),
+  /** Present if the request has claimed. The worker may send the value with its next requests. */
+  turn: z.string().optional(),
   /** The reports that were not accepted. The worker no longer holds these jobs. All other reports are stored. */
   rejected: z.array(z.object({ jobId: JobIdSchema, error: ItemErrorSchema })),
+  /** `leaseSeconds` is the time from the start of the request for which the lease is certain to last. */
   ...HeartbeatOutputSchema.shape,
 });
 export type SyncWorkerOutput = z.infer<typeof SyncWorkerOutputSchema>;

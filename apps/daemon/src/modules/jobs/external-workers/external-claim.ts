@@ -1,7 +1,6 @@
 /**
- * Serves the long-polling claim requests of external workers. The replica that receives a request claims jobs on the
- * worker's behalf, and an etcd watch wakes it when jobs become available. Jobs that were claimed for a disconnected
- * caller are released.
+ * Serves the long-polling claim requests of external workers. A request grants credit to its turn, and returns the jobs
+ * that were claimed with that credit. Jobs that no response can deliver are released.
  */
 import type { ClaimJobsInput } from '@quorate/core/api/workers';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
@@ -9,19 +8,14 @@ import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
 import { raceAbort } from '@quorate/kit/abort';
 import { createAlarm } from '@quorate/kit/alarm';
-import { keys } from '../../../platform/store/keys';
-import type { Claimant } from '../lifecycle/claim';
-import { createClaim, type LoadedClaim, loadClaim } from '../lifecycle/claim';
+import type { Clock } from '@quorate/kit/clock';
+import { type LoadedClaim, loadClaim } from '../lifecycle/claim';
 import type { ClaimCache } from '../lifecycle/claim-cache';
 import { readySinceMs } from '../lifecycle/job-metrics';
 import type { JobsEngine } from '../queue/engine';
-import { createChannelMutex } from '../store/channel-mutex';
 import { type ExternalRegistry, type ExternalWorker, unknownWorkerError } from '../store/external-registry';
-import { unchanged } from '../store/records';
 import { type FoundClaim, getFencingToken, type JobsEtcd, readClaims, readJobValues } from '../store/worker-store';
-import type { WriteChannel } from '../store/write-channel';
 import type { ClaimTurn, ClaimTurns } from './claim-turns';
-import { acceptNewJobs, type ExternalPickDeps, pickForRequest } from './external-pick';
 
 /** The minimum wait, even for `wait: 0`, because the queued jobs may have to be read from etcd first. */
 const SHORTEST_WAIT_MS = 250;
@@ -29,23 +23,28 @@ const SHORTEST_WAIT_MS = 250;
 const RENEWALS = 3;
 /** How long a request waits for etcd to confirm a claim. */
 const CLAIM_TIMEOUT_MS = 10_000;
+/** How long unused credit stands after a response. */
+const CREDIT_MS = 1_000;
 
-type ExternalClaimDeps = ExternalPickDeps & {
+type ExternalClaimDeps = {
   readonly etcd: JobsEtcd;
+  readonly clock: Clock;
   readonly signal: AbortSignal;
-  readonly engine: Pick<JobsEngine, 'vault' | 'metrics'>;
-  readonly registry: Pick<ExternalRegistry, 'renew'>;
+  readonly engine: Pick<JobsEngine, 'queueCache' | 'vault' | 'metrics'>;
+  readonly canClaim: () => boolean;
+  readonly registry: Pick<ExternalRegistry, 'find' | 'renew'>;
   readonly turns: ClaimTurns;
   readonly claimCache: Pick<ClaimCache, 'set'>;
-  /** The channel that all requests on this replica share, so that their claims never conflict with each other. */
-  readonly channel: WriteChannel;
   /**
-   * Ends an attempt that is not delivered to its worker. Never throws, because an outcome that cannot be written now is
-   * handled again later.
+   * Ends an attempt that is not delivered to its worker. Never rejects, because an outcome that cannot be written now
+   * is handled again later.
    */
-  readonly end: (worker: ExternalWorker, job: { readonly id: string; readonly fence: string }, end: AttemptEnd) => void;
+  readonly end: (
+    worker: ExternalWorker,
+    job: { readonly id: string; readonly fence: string },
+    end: AttemptEnd,
+  ) => Promise<void>;
 };
-/** A claim request of a worker whose registration was just read. */
 type NewClaimRequest = {
   readonly input: ClaimJobsInput;
   readonly worker: ExternalWorker;
@@ -55,6 +54,8 @@ type NewClaimRequest = {
   readonly closing: AbortSignal;
   /** Makes the request return early when it returns true. It is checked whenever the queue cache changes. */
   readonly shouldReturn?: () => boolean;
+  /** Lets the unused credit stand until the next request, for up to `CREDIT_MS`. It requires `holding`. */
+  readonly keepsCredit?: boolean;
 };
 type ClaimRequest = NewClaimRequest & { readonly turn: ClaimTurn };
 /** A claimed job with its decrypted payload. */
@@ -67,112 +68,111 @@ export type ClaimedAttempt = {
   readonly claim: FoundClaim;
 };
 
+/** `turn` is the name of the turn that has served the request. */
+export type ClaimResponse = { readonly jobs: readonly ClaimedAttempt[]; readonly turn: string };
+
 /**
  * Creates the handler for claim requests. The handler throws AppError `WORKER_UNKNOWN` if the worker is not registered.
  */
-export const createExternalClaim = (deps: ExternalClaimDeps) => {
-  const { clock, registry } = deps;
-  const { queueCache } = deps.engine;
-  const claim = createClaim({ ...deps, queueCache });
-  const withChannel = createChannelMutex(deps.channel);
-
-  /** Returns true if the worker has sent a newer request or is no longer registered. */
-  const isSuperseded = ({ input, turn: { calledAt } }: ClaimRequest): boolean =>
-    queueCache.workerList().revision > calledAt && queueCache.workerList().external.get(input.id) !== calledAt;
-  const isFinished = (request: ClaimRequest): boolean =>
-    request.signal.aborted || request.closing.aborted || isSuperseded(request) || request.shouldReturn?.() === true;
-
-  const claimQueued = (request: ClaimRequest): Promise<readonly ClaimedAttempt[]> =>
-    deliver(deps, request, (timeout) =>
-      withChannel(async (channel) => {
-        const picked = request.signal.aborted || timeout.aborted ? [] : pickForRequest(deps, request.input).picked;
-        return picked.length === 0 ? null : claim(channel, picked, toClaimant(request));
-      }),
-    );
-
-  const waitAndClaim = async (request: ClaimRequest): Promise<readonly ClaimedAttempt[]> => {
-    const { input, signal, closing, worker } = request;
-    const alarm = createAlarm(signal, clock);
-    const unsubscribe = queueCache.listen(
-      () => (isFinished(request) || pickForRequest(deps, input).picked.length > 0) && alarm.ring(),
-    );
-    closing.addEventListener('abort', alarm.ring, { once: true });
-    const endsAtMs = clock.monotonic() + Math.max(SHORTEST_WAIT_MS, input.wait * 1_000);
-    const renewAfterMs = (worker.leaseSeconds * 1_000) / RENEWALS;
-    try {
-      for (let renewAtMs = clock.monotonic() + renewAfterMs; !isFinished(request); ) {
-        const queued = await claimQueued(request);
-        if (queued.length > 0 || clock.monotonic() >= endsAtMs) return queued;
-        if (clock.monotonic() >= renewAtMs)
-          renewAtMs = await registry.renew(worker, signal).then(() => clock.monotonic() + renewAfterMs);
-        // The result of an immediate claim can stay unknown, and only `holding` recovers its jobs in that case.
-        const endOffer =
-          input.holding === undefined
-            ? null
-            : acceptNewJobs(deps, { input, claimant: toClaimant(request) }, alarm.ring);
-        await alarm.sleep(Math.max(0, Math.min(endsAtMs, renewAtMs) - clock.monotonic()));
-        const pending = endOffer?.();
-        const added = pending ? await deliver(deps, request, () => pending) : [];
-        if (added.length > 0) return added;
-      }
-      if (isSuperseded(request) && !queueCache.workerList().external.has(input.id)) throw unknownWorkerError(input.id);
-      return [];
-    } finally {
-      unsubscribe();
-      closing.removeEventListener('abort', alarm.ring);
-    }
-  };
-
-  return (request: NewClaimRequest): Promise<readonly ClaimedAttempt[]> => {
-    const { input, worker, signal } = request;
-    return deps.turns.run({ worker, requests: input, signal }, async (turn) => {
-      const undelivered =
-        input.holding === undefined || !deps.canClaim()
-          ? []
-          : await findUndeliveredJobs(deps, { worker, turn, holding: new Set(input.holding) }, signal);
-      return undelivered.length > 0 ? undelivered : waitAndClaim({ ...request, turn });
+export const createExternalClaim =
+  (deps: ExternalClaimDeps) =>
+  (request: NewClaimRequest): Promise<ClaimResponse> =>
+    deps.turns.run(request, async (turn) => {
+      const inTurn = { ...request, turn };
+      const mustRead = turn.claimed === null && request.input.holding !== undefined && deps.canClaim();
+      const undelivered = mustRead ? await findUndeliveredJobs(deps, inTurn) : [];
+      return { jobs: undelivered.length > 0 ? undelivered : await serve(deps, inTurn), turn: String(turn.calledAt) };
     });
-  };
-};
 
-const toClaimant = ({ input, worker, turn: { calledAt } }: ClaimRequest): Claimant => ({
-  worker: input.id,
-  replica: worker.name,
-  compares: [unchanged({ key: keys.jobs.worker(input.id), modRevision: calledAt })],
-});
+/** Returns true if no further request of the turn is expected. */
+const isTurnOver = ({ turns }: ExternalClaimDeps, { input, turn, signal, closing }: ClaimRequest): boolean =>
+  signal.aborted || closing.aborted || turn.isReplaced || turns.isSuperseded(input.id, turn);
 
-/** Waits for a claim and returns its jobs. If the caller disconnects or the wait times out, the jobs are released. */
-const deliver = async (
-  deps: ExternalClaimDeps,
-  { worker, turn, signal }: ClaimRequest,
-  startClaim: (timeout: AbortSignal) => Promise<LoadedClaim | null>,
-): Promise<readonly ClaimedAttempt[]> => {
-  const timeout = new AbortController();
-  const claiming = startClaim(timeout.signal);
-  const message = 'timed out waiting for the cluster to confirm the job claim';
-  const timer = setTimeout(() => timeout.abort(new AppError('TIMEOUT', { message })), CLAIM_TIMEOUT_MS);
+const serve = async (deps: ExternalClaimDeps, request: ClaimRequest): Promise<readonly ClaimedAttempt[]> => {
+  const { input, worker, turn, signal } = request;
+  const { credit } = turn;
   try {
-    const claimed = await raceAbort(claiming, timeout.signal);
-    signal.throwIfAborted();
-    const nowMs = deps.clock.now();
-    for (const sinceMs of claimed?.jobs.map(({ record }) => record && readySinceMs(record)) ?? [])
+    await waitForJobs(deps, request);
+    if (request.keepsCredit && !isTurnOver(deps, request))
+      turn.expiry = setTimeout(() => void releaseUndelivered(deps, request), CREDIT_MS).unref();
+    else await withClaimTimeout(credit.stop());
+    const failure = credit.failure();
+    if (failure !== null) throw failure.error;
+    if (credit.hasResult()) signal.throwIfAborted();
+    if (deps.turns.isSuperseded(input.id, turn) && !deps.engine.queueCache.workerList().external.has(input.id))
+      throw unknownWorkerError(input.id);
+  } catch (error) {
+    clearTimeout(turn.expiry);
+    void releaseUndelivered(deps, request);
+    throw error;
+  }
+  const nowMs = deps.clock.now();
+  return credit.take().flatMap((claimed) => {
+    for (const sinceMs of claimed.jobs.map(({ record }) => record && readySinceMs(record)))
       if (sinceMs !== null) deps.engine.metrics.recordPickup(Math.max(0, nowMs - sinceMs));
-    if (claimed === null) return [];
     deps.claimCache.set(claimed);
     recordClaim(turn, claimed.claim);
     return toClaimedJobs(deps, worker, claimed);
-  } catch (error) {
-    const releaseJobs = (lateClaim: LoadedClaim | null): void => {
-      if (lateClaim === null) return;
-      for (const { id } of lateClaim.jobs)
-        deps.end(worker, { id, fence: getFencingToken(lateClaim.claim) }, { kind: 'released' });
-    };
-    void claiming.then(releaseJobs, () => undefined);
-    throw error;
+  });
+};
+
+/** Grants the request's credit, and waits until a claim has a result or the request must return. */
+const waitForJobs = async (deps: ExternalClaimDeps, request: ClaimRequest): Promise<void> => {
+  const { clock } = deps;
+  const { input, signal, closing, worker, turn } = request;
+  const isFinished = (): boolean =>
+    turn.credit.hasResult() || isTurnOver(deps, request) || request.shouldReturn?.() === true;
+  if (isTurnOver(deps, request)) return;
+  const alarm = createAlarm(signal, clock);
+  turn.credit.grant(input, alarm.ring);
+  if (isFinished()) return;
+  const unsubscribe = deps.engine.queueCache.listen(() => isFinished() && alarm.ring());
+  closing.addEventListener('abort', alarm.ring, { once: true });
+  const endsAtMs = clock.monotonic() + Math.max(SHORTEST_WAIT_MS, input.wait * 1_000);
+  const renewAfterMs = (worker.leaseSeconds * 1_000) / RENEWALS;
+  try {
+    for (let renewAtMs = clock.monotonic() + renewAfterMs; !isFinished() && clock.monotonic() < endsAtMs; ) {
+      if (clock.monotonic() >= renewAtMs) {
+        await deps.registry.renew(worker, signal);
+        renewAtMs = clock.monotonic() + renewAfterMs;
+        // `canClaim` can change without a notification.
+        turn.credit.grant(input, alarm.ring);
+      }
+      await alarm.sleep(Math.max(0, Math.min(endsAtMs, renewAtMs) - clock.monotonic()));
+    }
   } finally {
-    clearTimeout(timer);
+    unsubscribe();
+    closing.removeEventListener('abort', alarm.ring);
   }
 };
+
+const withClaimTimeout = async (claims: Promise<unknown>): Promise<void> => {
+  const timeout = new AbortController();
+  const message = 'timed out waiting for the cluster to confirm the job claim';
+  const timer = setTimeout(() => timeout.abort(new AppError('TIMEOUT', { message })), CLAIM_TIMEOUT_MS);
+  await raceAbort(claims, timeout.signal).finally(() => clearTimeout(timer));
+};
+
+/**
+ * Ends a turn's credit, and releases the jobs that were claimed with it and not delivered. If the worker has begun a
+ * newer turn, `holding` gives it those jobs, so they are not released. Never rejects.
+ */
+const releaseUndelivered = async (deps: ExternalClaimDeps, { input, worker, turn }: ClaimRequest): Promise<void> => {
+  const isRecoverable = input.holding !== undefined;
+  turn.releasing = Promise.resolve();
+  await turn.credit.stop();
+  const claims = turn.credit.take();
+  if (claims.length === 0) {
+    turn.releasing = null;
+    return;
+  }
+  const current = isRecoverable ? await deps.registry.find(input.id, deps.signal).catch(() => null) : null;
+  if (isRecoverable && (turn.isReplaced || current?.modRevision !== turn.calledAt)) return;
+  turn.releasing = Promise.all(claims.map(({ claim }) => releaseJobs(deps, worker, claim)));
+};
+
+const releaseJobs = ({ end }: ExternalClaimDeps, worker: ExternalWorker, claim: FoundClaim): Promise<unknown> =>
+  Promise.all(claim.jobs.map(({ id }) => end(worker, { id, fence: getFencingToken(claim) }, { kind: 'released' })));
 
 const recordClaim = ({ claimed }: ClaimTurn, claim: FoundClaim): void => {
   const fence = getFencingToken(claim);
@@ -183,12 +183,8 @@ const recordClaim = ({ claimed }: ClaimTurn, claim: FoundClaim): void => {
  * Returns the jobs that were claimed for the worker but are missing from its `holding` list, which happens when a
  * response is lost.
  */
-const findUndeliveredJobs = async (
-  deps: ExternalClaimDeps,
-  { worker, turn, holding }: { worker: ExternalWorker; turn: ClaimTurn; holding: ReadonlySet<string> },
-  signal: AbortSignal,
-) => {
-  if (turn.claimed !== null && [...turn.claimed.keys()].every((id) => holding.has(id))) return [];
+const findUndeliveredJobs = async (deps: ExternalClaimDeps, { input, worker, turn, signal }: ClaimRequest) => {
+  const holding = new Set(input.holding);
   // No earlier request can still claim anything, so this read finds every job that those requests claimed.
   const { claims } = await readClaims(deps.etcd, { worker: worker.registration.id }, signal);
   turn.claimed = new Map();
@@ -198,8 +194,7 @@ const findUndeliveredJobs = async (
   // that they get a new claim.
   const { floor } = deps.engine.queueCache.fenceOffset();
   const isOutdated = (claim: FoundClaim): boolean => BigInt(getFencingToken(claim)) < floor;
-  for (const claim of unknown.filter(isOutdated))
-    for (const { id } of claim.jobs) deps.end(worker, { id, fence: getFencingToken(claim) }, { kind: 'released' });
+  for (const claim of unknown.filter(isOutdated)) void releaseJobs(deps, worker, claim);
   const current = unknown.filter((claim) => !isOutdated(claim));
   const values = await readJobValues(deps.etcd, { jobs: current.flatMap(({ jobs }) => jobs) }, signal);
   return current.flatMap((claim) => toClaimedJobs(deps, worker, loadClaim(claim, values)));
@@ -219,10 +214,14 @@ const toClaimedJobs = (
     try {
       if (record !== null && !engine.queueCache.cancelRequests().has(id))
         return [{ id, attempt, fence, record, claim, payload: engine.vault.decrypt(record.kind, record) }];
-      end(worker, { id, fence }, { kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was canceled' } });
+      void end(
+        worker,
+        { id, fence },
+        { kind: 'cancelled', error: { code: 'CANCELLED', message: 'the job was canceled' } },
+      );
     } catch (error) {
       const { code, message } = toAppError(error);
-      end(worker, { id, fence }, { kind: 'failed', error: { code, message }, isFinal: false });
+      void end(worker, { id, fence }, { kind: 'failed', error: { code, message }, isFinal: false });
     }
     return [];
   });

@@ -2,6 +2,7 @@
 import type { AssignedJob, JobReport, SyncWorkerInput, SyncWorkerOutput } from '@quorate/core/api/workers';
 import { type AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
+import type { Clock } from '@quorate/kit/clock';
 import type { ExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
 import type { JobsEngine } from '../queue/engine';
 import { toItemError } from '../queue/item-results';
@@ -10,14 +11,17 @@ import { readCancelRequests } from '../store/changes-store';
 import type { ExternalRegistry, ExternalWorker } from '../store/external-registry';
 import { estimateJsonBytes } from '../store/job-bytes';
 import { type JobsEtcd, readClaims } from '../store/worker-store';
-import type { ClaimedAttempt, createExternalClaim } from './external-claim';
+import { CHECK_VALID_SECONDS, type ClaimTurns } from './claim-turns';
+import type { ClaimedAttempt, ClaimResponse, createExternalClaim } from './external-claim';
 import { checkResultSize, rejectBuiltInKinds } from './external-input';
 import { type createExternalReport, hasProgress } from './external-report';
 
 type SyncDeps = {
   readonly etcd: JobsEtcd;
   readonly engine: Pick<JobsEngine, 'queueCache' | 'kinds' | 'dependents'>;
+  readonly clock: Pick<Clock, 'monotonic'>;
   readonly registry: ExternalRegistry;
+  readonly turns: Pick<ClaimTurns, 'findChecked' | 'recordCheck'>;
   readonly admitOutput: SpaceCheck['admitOutput'];
   readonly outcomeWriter: ExternalOutcomeWriter;
   readonly report: ReturnType<typeof createExternalReport>;
@@ -40,22 +44,25 @@ const CANCELLED_WAIT_SECONDS = 1;
  */
 export const syncWorker = async (
   deps: SyncDeps,
-  { id, reports, claim }: SyncWorkerInput,
+  { id, turn, reports, claim }: SyncWorkerInput,
   { signal, closing }: RequestSignals,
 ): Promise<SyncWorkerOutput> => {
-  const { registry, engine } = deps;
+  const { registry, engine, turns } = deps;
   if (claim !== undefined) rejectBuiltInKinds(claim.kinds, engine.kinds);
-  const worker = await registry.find(id, signal);
+  const arrivedAtMs = deps.clock.monotonic();
+  const checked = turns.findChecked(id, turn);
+  const worker = checked ?? (await registry.find(id, signal));
   // The claim does not wait for the reports, because a busy worker is limited by the round trip of this request.
-  const [jobs, rejected] = await Promise.all([
-    claim === undefined ? [] : claimJobs(deps, { worker, claim, reports }, { signal, closing }),
+  const [claimed, rejected] = await Promise.all([
+    claim === undefined ? null : claimJobs(deps, { worker, turn, claim, reports }, { signal, closing }),
     storeReports(deps, { worker, reports }, signal),
-    registry.renew(worker, signal),
+    checked ?? registry.renew(worker, signal).then(() => turns.recordCheck(worker, arrivedAtMs)),
   ]);
   return {
-    jobs: jobs.map(toAssignedJob),
+    jobs: claimed?.jobs.map(toAssignedJob) ?? [],
+    ...(claimed && { turn: claimed.turn }),
     rejected: [...rejected].map(([jobId, error]) => ({ jobId, error: toItemError(error) })),
-    leaseSeconds: worker.leaseSeconds,
+    leaseSeconds: worker.leaseSeconds - (checked === null ? 0 : CHECK_VALID_SECONDS),
     // A request with a claim is frequent, so it uses the cache.
     cancelled:
       claim === undefined
@@ -64,16 +71,16 @@ export const syncWorker = async (
   };
 };
 
-type SyncClaim = Pick<SyncWorkerInput, 'reports'> & {
+type SyncClaim = Pick<SyncWorkerInput, 'turn' | 'reports'> & {
   readonly worker: ExternalWorker;
   readonly claim: NonNullable<SyncWorkerInput['claim']>;
 };
 
 const claimJobs = (
   deps: SyncDeps,
-  { worker, claim, reports }: SyncClaim,
+  { worker, turn, claim, reports }: SyncClaim,
   signals: RequestSignals,
-): Promise<readonly ClaimedAttempt[]> => {
+): Promise<ClaimResponse> => {
   const { engine } = deps;
   const hasCancelledJob = claim.holding.some((jobId) => engine.queueCache.cancelRequests().has(jobId));
   const wait = hasCancelledJob ? Math.min(claim.wait, CANCELLED_WAIT_SECONDS) : claim.wait;
@@ -85,7 +92,7 @@ const claimJobs = (
     holding: [...claim.holding, ...reports.map(({ jobId }) => jobId)],
   };
   const shouldReturn = detectNewCancelRequest(engine, claim.holding);
-  return deps.claim({ ...signals, input, worker, shouldReturn });
+  return deps.claim({ ...signals, input, worker, shouldReturn, keepsCredit: turn !== undefined });
 };
 
 /** Returns the IDs of a worker's jobs that have a cancel request. */

@@ -1,6 +1,6 @@
 /**
- * The service behind the external worker API. Every request reads the registration from etcd, so any replica can serve
- * any request. What a replica remembers about a worker's claims only saves reads and commits.
+ * The service behind the external worker API. The registration is stored in etcd, so any replica can serve any request.
+ * What a replica remembers about a worker only saves reads and commits.
  */
 import type { Job } from '@quorate/core/api/jobs';
 import type {
@@ -14,6 +14,7 @@ import type {
 } from '@quorate/core/api/workers';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import type { Clock } from '@quorate/kit/clock';
+import { createClaim } from '../lifecycle/claim';
 import { createClaimCache } from '../lifecycle/claim-cache';
 import { createExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
 import type { JobsEngine } from '../queue/engine';
@@ -21,7 +22,7 @@ import { getJob } from '../queue/get-job';
 import { toJob } from '../queue/job-view';
 import type { SpaceCheck } from '../queue/space-check';
 import { readCancelRequests } from '../store/changes-store';
-import { createChannelPool } from '../store/channel-mutex';
+import { createChannelMutex, createChannelPool } from '../store/channel-mutex';
 import { createExternalRegistry, type ExternalRegistry, newWorkerView } from '../store/external-registry';
 import { estimateJsonBytes } from '../store/job-bytes';
 import { getFencingToken, type JobsEtcd, readClaims, unregisterWorker } from '../store/worker-store';
@@ -74,10 +75,14 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
   const channel = (name: string): WriteChannel => createWriteChannel(etcd, `${replica}-${name}`);
   const registry = createExternalRegistry({ etcd, clock });
   const outcomeChannels = Array.from({ length: OUTCOME_CHANNELS }, (_, index) => channel(`x${index}`));
-  const turns = createClaimTurns(registry, clock);
+  const turns = createClaimTurns(registry, {
+    ...{ clock, random, engine, canClaim },
+    withChannel: createChannelMutex(channel('w0')),
+    claim: createClaim({ etcd, queueCache: engine.queueCache, clock, random, signal: serviceSignal }),
+  });
   const claimCache = createClaimCache(clock);
   const outcomeWriter = createExternalOutcomeWriter({
-    local: { claimCache, limits: engine.queueCache.limits, onEnded: turns.recordEnd },
+    local: { claimCache, limits: engine.queueCache.limits, onEnded: turns.recordEnd, join: engine.enqueuer.join },
     etcd,
     channels: outcomeChannels,
     vault: engine.vault,
@@ -89,20 +94,9 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
   const withChannel = createChannelPool(Array.from({ length: REPORT_CHANNELS }, (_, index) => channel(`y${index}`)));
 
   const claim = createExternalClaim({
-    ...{
-      etcd,
-      clock,
-      random,
-      signal: serviceSignal,
-      engine,
-      registry,
-      turns,
-      claimCache,
-      channel: channel('w0'),
-      canClaim,
-    },
+    ...{ etcd, clock, signal: serviceSignal, engine, registry, turns, claimCache, canClaim },
     end: (worker, { id, fence }, end) =>
-      void outcomeWriter.end({ worker, jobId: id, fence, end }).then(
+      outcomeWriter.end({ worker, jobId: id, fence, end }).then(
         () => engine.dependents.notifyFinished([id]),
         () => undefined,
       ),
@@ -117,10 +111,10 @@ export const createExternalWorkers = (deps: ExternalWorkersDeps): ExternalWorker
       rejectBuiltInKinds(input.kinds, engine.kinds);
       const worker = await registry.find(input.id, signal);
       await registry.renew(worker, signal);
-      return (await claim({ input, worker, signal, closing })).map(toClaimedJob);
+      return (await claim({ input, worker, signal, closing })).jobs.map(toClaimedJob);
     },
     sync: (input, signals) =>
-      syncWorker({ etcd, engine, registry, outcomeWriter, report, claim, admitOutput }, input, signals),
+      syncWorker({ etcd, clock, engine, registry, turns, outcomeWriter, report, claim, admitOutput }, input, signals),
     heartbeat: async (id, signal) => {
       const worker = await registry.find(id, signal);
       await registry.renew(worker, signal);

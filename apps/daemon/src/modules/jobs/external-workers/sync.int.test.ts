@@ -5,6 +5,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { getPageName } from '@quorate/core/jobs/job-id';
 import type { Json } from '@quorate/core/text/json-value';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
+import { systemClock } from '@quorate/kit/clock';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type * as z from 'zod';
@@ -227,6 +228,88 @@ describe('a sync request that claims jobs', () => {
     const [id = ''] = await n1.enqueue(1);
     expect(await waiting).toMatchObject({ code: 'UNAUTHENTICATED' });
     expect(await n1.show({ id })).toMatchObject({ phase: 'queued', attempts: 0 });
+  });
+});
+
+describe('the credit of a worker that names its turn', () => {
+  /** Returns a worker that holds one job, and has credit for two more although no request is waiting. */
+  const startWithCredit = async (options: Parameters<typeof start>[0] = {}) => {
+    const n1 = await start(options);
+    await n1.enqueue(1);
+    const { jobs, turn } = await n1.claim();
+    const claimInTurn = (fields: Claim, via = n1.api) =>
+      via.workers.sync({ id: n1.id, turn, claim: { kinds: [KIND], max: 3, wait: 60, holding: [], ...fields } });
+    await n1.report([toReport(jobs[0], { outcome: 'succeeded' })]);
+    const waiting = claimInTurn({});
+    await waitForRequest(n1);
+    await n1.enqueue(1);
+    const held = (await waiting).jobs;
+    return { ...n1, held, holding: toIds(held), claimInTurn };
+  };
+
+  it('claims new jobs between two requests, up to the unused part of `max`', async () => {
+    const n1 = await startWithCredit();
+    const ids = [...(await n1.enqueue(1)), ...(await n1.enqueue(1)), ...(await n1.enqueue(1))];
+    expect(await n1.readCounts()).toMatchObject({ queued: 1, running: 3 });
+    const { jobs } = await n1.claimInTurn({ holding: n1.holding, max: 2 });
+    expect(toIds(jobs)).toEqual(ids.slice(0, 2));
+    const page = await server.client.get(keys.jobs.page(getPageName(ids[0] ?? '')));
+    expect(jobs[0]?.fence).toBe(String(page?.createRevision));
+  });
+
+  it('releases those jobs if the worker sends no further request', async () => {
+    const n1 = await startWithCredit();
+    const [id = ''] = await n1.enqueue(1);
+    const released = { phase: 'queued', attempts: 0, history: [{ outcome: 'released' }] };
+    await expect.poll(() => n1.show({ id })).toMatchObject(released);
+    expect(await n1.show(n1.held[0])).toMatchObject({ phase: 'running' });
+    expect(toIds((await n1.claimInTurn({ holding: n1.holding })).jobs)).toEqual([id]);
+  });
+
+  it('leaves those jobs to the next turn if the worker moves to another replica', async () => {
+    const n2 = await startApiReplica(server, { name: 'n2', hasWorker: false });
+    const n1 = await startWithCredit();
+    const ids = await n1.enqueue(1);
+    const { jobs } = await n1.claimInTurn({ holding: n1.holding }, n2.api);
+    expect(toIds(jobs)).toEqual(ids);
+    await expect.poll(() => n1.state.waitingRequests).toBe(0);
+    // This request would wait for a release that the earlier turn had begun.
+    expect((await n1.claim({ holding: [...n1.holding, ...ids], wait: 0 })).jobs).toEqual([]);
+    expect(await n1.show(jobs[0])).toMatchObject({ phase: 'running', history: [{ outcome: 'running' }] });
+  });
+
+  it('returns the jobs of a lost response once, together with the jobs that were claimed since', async () => {
+    const n1 = await startWithCredit();
+    const ids = [...n1.holding, ...(await n1.enqueue(1))];
+    expect(toIds((await n1.claimInTurn({ holding: [] })).jobs).sort()).toEqual(ids.sort());
+    expect((await n1.claimInTurn({ holding: ids, wait: 0 })).jobs).toEqual([]);
+  });
+
+  it('saves the renewal of the lease for one second, and then reports a shorter lease', async () => {
+    let nowMs = 0;
+    const n1 = await startWithCredit({ clock: { ...systemClock, monotonic: () => nowMs } });
+    const claimOne = async () => {
+      await n1.enqueue(1);
+      const { jobs, leaseSeconds } = await n1.claimInTurn({ holding: n1.holding });
+      n1.holding.push(...toIds(jobs));
+      return leaseSeconds;
+    };
+    expect(await claimOne()).toBe(299);
+    nowMs += 1_000;
+    expect(await claimOne()).toBe(300);
+  });
+
+  it('shares a transaction with the credit of a worker for another kind', async () => {
+    const n1 = await startWithCredit();
+    const { id } = await n1.api.workers.register({ name: 'other', lease: 300 });
+    const claimOther = (holding: string[]) => n1.api.workers.sync({ id, claim: { kinds: ['mail.other'], holding } });
+    const earlier = await n1.enqueue(1, { kind: 'mail.other' });
+    await claimOther([]);
+    const waiting = [n1.claimInTurn({ holding: n1.holding }), claimOther(earlier)];
+    await expect.poll(() => n1.state.waitingRequests, OFTEN).toBe(2);
+    await n1.api.jobs.enqueueBatch({ jobs: [{ kind: KIND }, { kind: 'mail.other' }] });
+    const [first, second] = await Promise.all(waiting);
+    expect(first?.jobs).toMatchObject([{ kind: KIND, fence: second?.jobs[0]?.fence }]);
   });
 });
 

@@ -1,7 +1,7 @@
 /**
  * Writes new jobs to etcd. Concurrent calls are batched into one transaction, and jobs with the same settings share one
- * etcd value, called a page. The same transaction claims the jobs if the local worker or a waiting external worker
- * can start them immediately, and also stores the local worker's pending outcomes. See ../DESIGN.md.
+ * etcd value, called a page. The same transaction claims the jobs if the local worker or an external worker with
+ * credit can start them immediately, and also stores pending outcomes. See ../DESIGN.md.
  */
 import { isAppError } from '@quorate/core/errors/app-error';
 import { FAILOVER_QUEUE } from '@quorate/core/jobs/built-in-kinds';
@@ -58,6 +58,8 @@ export type ProposeClaim = (
   desired: readonly (NewJob & { readonly count: number })[],
   jobs: () => readonly JobRef[],
 ) => ImmediateClaim | null;
+/** An external worker with credit. It is offered only the jobs of the classes that it accepts. */
+export type ExternalClaimer = { readonly accepts: (queueId: string) => boolean; readonly propose: ProposeClaim };
 /** The local worker's interface to the writer. */
 export type LocalWorker = {
   readonly propose: ProposeClaim;
@@ -65,14 +67,20 @@ export type LocalWorker = {
   readonly outcomes: (budget: TxnBudget) => OutcomeBatch | null;
 };
 
+type Joined = { readonly ok: true; readonly revision: bigint };
 export type Enqueuer = {
   /**
    * Writes jobs in one transaction and returns their IDs in order, or null if the guard's conditions fail. The jobs
    * and the guard must need at most `ENQUEUE_OPS_MAX` operations. Throws on etcd errors.
    */
   readonly enqueue: (jobs: readonly NewJob[], guard?: Guard | KeyGuard) => Promise<readonly string[] | null>;
-  /** Offers new jobs to a waiting request of an external worker, until the returned function is called. */
-  readonly offerTo: (propose: ProposeClaim) => () => void;
+  /** Offers new jobs to an external worker, until the returned function is called. */
+  readonly offerTo: (claimer: ExternalClaimer) => () => void;
+  /**
+   * Adds a write of outcomes to the next transaction, if jobs are being enqueued. Resolves to null if the caller must
+   * send the write itself. A copy may then have been applied, so the write must compare a key that it changes.
+   */
+  readonly join: (write: QueueWrite) => Promise<Joined | null>;
 };
 /**
  * The job writer. `setWorker` sets the current local worker, and `wake` signals that the worker has pending outcomes.
@@ -93,10 +101,12 @@ type EnqueueCall = Guard &
     readonly resolve: (ids: readonly string[] | null) => void;
     readonly reject: (error: unknown) => void;
   };
+type DraftClaim = { readonly claim: ImmediateClaim; readonly drafts: readonly PageDraft[] };
 type Batch = {
   readonly calls: readonly EnqueueCall[];
   readonly drafts: readonly PageDraft[];
-  readonly immediateClaim: ImmediateClaim | null;
+  /** At most one claim for each worker, because the transaction's revision identifies a worker's claim. */
+  readonly claims: readonly DraftClaim[];
   readonly outcomes: OutcomeBatch | null;
 };
 
@@ -106,7 +116,7 @@ type WriterDeps = {
    * Failover jobs and calls with a `Guard` use the separate channels, so that they never wait for the jobs of users.
    */
   readonly channels: { readonly shared: readonly WriteChannel[]; readonly separate: readonly WriteChannel[] };
-  readonly clock: Pick<Clock, 'now'>;
+  readonly clock: Pick<Clock, 'now' | 'monotonic'>;
   readonly signal: AbortSignal;
   readonly random: () => number;
   readonly metrics: Pick<JobMetricsSink, 'enqueued'>;
@@ -119,11 +129,14 @@ const NO_KEYS: KeyGuard = { absentKeys: [], ops: () => [] };
  * `jobs` jobs. One transaction costs about as much as five calls.
  */
 const BATCHING = { ms: 10, jobs: 64 };
+/** Outcomes wait this long for a transaction to join, if a call has arrived within this time. */
+const JOIN_WAIT_MS = 5;
 
 export const createWriter = (deps: WriterDeps): Writer => {
   const { draftCalls, commitBatch } = createCommitter(deps);
   let worker: LocalWorker | null = null;
-  const externalWorkers = new Set<ProposeClaim>();
+  const externalWorkers = new Set<ExternalClaimer>();
+  const joiners = createJoiners(deps.clock);
   let preferCalls = false;
   const shared: EnqueueCall[] = [];
   const separate: EnqueueCall[] = [];
@@ -134,12 +147,10 @@ export const createWriter = (deps: WriterDeps): Writer => {
     shared.length > 0 &&
     shared.reduce((sum, { jobs }) => sum + jobs.length, 0) < BATCHING.jobs;
 
-  const toBatch = (calls: readonly EnqueueCall[], outcomes: OutcomeBatch | null): Batch | null => {
+  const toBatch = (calls: readonly EnqueueCall[], outcomes: OutcomeBatch | null, maxClaims: number): Batch | null => {
     if (calls.length === 0 && outcomes === null) return null;
     const drafts = draftCalls(calls);
-    const canStart = drafts.length > 0 && drafts.every(({ record }) => isReady(record));
-    const immediateClaim = canStart ? findImmediateClaim(drafts, [worker?.propose, ...externalWorkers]) : null;
-    return { calls, drafts, outcomes, immediateClaim };
+    return { calls, drafts, outcomes, claims: findImmediateClaims(drafts, { worker, externalWorkers, maxClaims }) };
   };
 
   const nextShared = (): Batch | null => {
@@ -150,8 +161,11 @@ export const createWriter = (deps: WriterDeps): Writer => {
     // neither side starves.
     const outcomes = preferCalls && first !== undefined ? null : (worker?.outcomes(budget) ?? null);
     preferCalls = outcomes !== null && first !== undefined && !fits(first, budget);
-    const calls = preferCalls ? [] : takeCalls(shared, outcomes === null ? createBudget(ENQUEUE_OPS_MAX) : budget);
-    return toBatch(calls, outcomes);
+    const remaining = outcomes === null ? createBudget(ENQUEUE_OPS_MAX) : budget;
+    const calls = preferCalls ? [] : takeCalls(shared, remaining);
+    // Two writes of outcomes could put the same key, so a transaction has only one.
+    const joined = outcomes ?? (calls.length === 0 ? null : joiners.take(remaining));
+    return toBatch(calls, joined, 1 + Math.floor(Math.max(0, remaining.ops) / SPARE_OPS));
   };
 
   const send = async (channel: WriteChannel, batch: Batch): Promise<void> => {
@@ -170,7 +184,7 @@ export const createWriter = (deps: WriterDeps): Writer => {
 
   const sharedBatcher = createBatcher(deps.channels.shared, { next: nextShared, send });
   const separateBatcher = createBatcher(deps.channels.separate, {
-    next: () => toBatch(separate.splice(0, 1), null),
+    next: () => toBatch(separate.splice(0, 1), null, 1),
     send,
   });
   return {
@@ -182,14 +196,16 @@ export const createWriter = (deps: WriterDeps): Writer => {
         const call = { jobs, cost, absentKeys, compares, ops: guard.ops, ids: [], resolve, reject };
         const isFailover = jobs[0]?.record.queue === FAILOVER_QUEUE;
         const isShared = !isFailover && 'absentKeys' in guard;
+        if (isShared) joiners.recordCall();
         if (isFailover) separate.unshift(call);
         else (isShared ? shared : separate).push(call);
         (isShared ? sharedBatcher : separateBatcher).wake();
       }),
-    offerTo: (propose) => {
-      externalWorkers.add(propose);
-      return () => void externalWorkers.delete(propose);
+    offerTo: (claimer) => {
+      externalWorkers.add(claimer);
+      return () => void externalWorkers.delete(claimer);
     },
+    join: joiners.add,
     wake: sharedBatcher.wake,
     setWorker: (current) => {
       worker = current;
@@ -230,16 +246,65 @@ const takeCalls = (waiting: EnqueueCall[], budget: TxnBudget): readonly EnqueueC
   return calls;
 };
 
-/** Returns the claim of the first worker that takes all jobs of these drafts. */
-const findImmediateClaim = (
-  drafts: readonly PageDraft[],
-  workers: readonly (ProposeClaim | undefined)[],
-): ImmediateClaim | null => {
-  for (const propose of workers) {
-    const claim = propose?.(drafts, () => drafts.flatMap(toJobRefs));
-    if (claim) return claim;
+type Claimers = {
+  readonly worker: LocalWorker | null;
+  readonly externalWorkers: Set<ExternalClaimer>;
+  readonly maxClaims: number;
+};
+
+/** Offers the ready drafts to the workers. An external worker that takes jobs is asked last the next time. */
+const findImmediateClaims = (drafts: readonly PageDraft[], { worker, externalWorkers, maxClaims }: Claimers) => {
+  const claims: DraftClaim[] = [];
+  let unclaimed = drafts.filter(({ record }) => isReady(record));
+  const local = worker === null ? [] : [{ accepts: () => true, propose: worker.propose }];
+  for (const claimer of [...externalWorkers, ...local]) {
+    if (unclaimed.length === 0 || claims.length === maxClaims) break;
+    const offered = unclaimed.filter(({ queueId }) => claimer.accepts(queueId));
+    const claim = offered.length === 0 ? null : claimer.propose(offered, () => offered.flatMap(toJobRefs));
+    if (claim === null) continue;
+    claims.push({ claim, drafts: offered });
+    unclaimed = unclaimed.filter((draft) => !offered.includes(draft));
+    if (externalWorkers.delete(claimer)) externalWorkers.add(claimer);
   }
-  return null;
+  return claims;
+};
+
+/** Keeps the writes that wait to join a transaction. See `Enqueuer.join`. */
+const createJoiners = (clock: Pick<Clock, 'monotonic'>) => {
+  const waiting = new Map<QueueWrite, (joined: Joined | null) => void>();
+  let lastCallAtMs = Number.NEGATIVE_INFINITY;
+  return {
+    recordCall: (): void => {
+      lastCallAtMs = clock.monotonic();
+    },
+    add: async (write: QueueWrite): Promise<Joined | null> => {
+      if (clock.monotonic() - lastCallAtMs > JOIN_WAIT_MS) return null;
+      return new Promise((resolve) => {
+        waiting.set(write, resolve);
+        setTimeout(() => waiting.delete(write) && resolve(null), JOIN_WAIT_MS);
+      });
+    },
+    /** Takes the oldest write if it fits in the budget, and subtracts its operations. */
+    take: (budget: TxnBudget): OutcomeBatch | null => {
+      const [first] = waiting;
+      if (first === undefined) return null;
+      const [write, resolve] = first;
+      waiting.delete(write);
+      const classes = new Set(write.counts.map(({ queueId }) => queueId));
+      const ops = Math.max(write.compares.length, write.ops.length + classes.size);
+      const bytes = write.ops.reduce((sum, op) => sum + op.key.length + (op.kind === 'put' ? op.value.length : 0), 0);
+      if (ops > budget.ops || bytes > budget.bytes) {
+        resolve(null);
+        return null;
+      }
+      budget.ops -= ops;
+      return {
+        prepare: async () => write,
+        onWritten: (revision) => resolve({ ok: true, revision }),
+        writeSeparately: () => resolve(null),
+      };
+    },
+  };
 };
 
 const createCommitter = (deps: WriterDeps) => {
@@ -267,7 +332,7 @@ const createCommitter = (deps: WriterDeps) => {
       const calls = batch.calls.filter((call) => !rejected.has(call));
       if (calls.length === 0) return;
       const drafts = rejected.size === 0 ? batch.drafts : draftCalls(calls);
-      batch = { calls, drafts, immediateClaim: null, outcomes: null };
+      batch = { calls, drafts, claims: [], outcomes: null };
     }
     for (const { count } of batch.drafts) metrics.enqueued(count);
     for (const { resolve, ids } of batch.calls) resolve(ids);
@@ -279,7 +344,7 @@ const createCommitter = (deps: WriterDeps) => {
 /** Returns the calls of a rejected batch whose guards failed. A failed claim or outcome rejects no call. */
 const findRejectedCalls = async ({ etcd, signal }: WriterDeps, batch: Batch): Promise<readonly EnqueueCall[]> => {
   const guarded = batch.calls.filter(({ compares }) => compares.length > 0);
-  const hasOnlyCalls = batch.immediateClaim === null && batch.outcomes === null;
+  const hasOnlyCalls = batch.claims.length === 0 && batch.outcomes === null;
   if (hasOnlyCalls && guarded.length === 1) return guarded;
   const reads = guarded.flatMap(({ absentKeys }) => absentKeys.map((key): Op => ({ kind: 'get', key })));
   const gets = reads.length === 0 ? [] : (await etcd.txn({ compares: [], then: reads }, { signal })).gets;
@@ -295,16 +360,18 @@ const releasesKeyOf = (calls: readonly EnqueueCall[], outcomes: Partial<QueueWri
   return written.size > 0 && calls.some(({ absentKeys }) => absentKeys.some((key) => written.has(key)));
 };
 
-/** Sends a batch once, and reports the result to its claim and its outcomes. Returns false if nothing was written. */
+/** Sends a batch once, and reports the result to its claims and its outcomes. Returns false if nothing was written. */
 const writeBatch = async (
-  { calls, drafts, immediateClaim, outcomes }: Batch,
+  { calls, drafts, claims, outcomes }: Batch,
   write: (write: QueueWrite) => ReturnType<WriteChannel['write']>,
 ): Promise<boolean> => {
   let isSent = false;
   try {
-    const puts = immediateClaim === null ? [] : drafts.map(putDraft);
-    const counts = drafts.map(({ queueId, count }) => ({ queueId, phase: 'running' as const, by: count }));
-    const jobs = immediateClaim === null ? drafts.map(putUnclaimed) : [{ ops: puts, counts }, immediateClaim.write];
+    const claimed = new Set(claims.flatMap((part) => part.drafts));
+    const puts = [...claimed].map(putDraft);
+    const counts = [...claimed].map(({ queueId, count }) => ({ queueId, phase: 'running' as const, by: count }));
+    const unclaimed = drafts.filter((draft) => !claimed.has(draft)).map(putUnclaimed);
+    const jobs = [...unclaimed, { ops: puts, counts }, ...claims.map(({ claim }) => claim.write)];
     const backlog = drafts.map(({ queueId, backlogBytes: by }) => ({ queueId, phase: 'backlogBytes' as const, by }));
     const guards = calls.map(({ compares, ops, ids }) => ({ compares, ops: ops(ids) }));
     const outcomesWrite = outcomes === null ? {} : await outcomes.prepare();
@@ -312,17 +379,20 @@ const writeBatch = async (
     const result = isSent ? await write(joinWrites([...jobs, { counts: backlog }, ...guards, outcomesWrite])) : null;
     if (result?.ok) {
       outcomes?.onWritten(result.revision);
-      immediateClaim?.onCommitted(result.revision, new Map(puts.map(({ key, value }) => [key, value])));
+      const values = new Map(puts.map(({ key, value }) => [key, value]));
+      for (const { claim } of claims) claim.onCommitted(result.revision, values);
       return true;
     }
   } catch (error) {
     outcomes?.writeSeparately();
-    if (!isSent || isNotApplied(error)) immediateClaim?.onRejected();
-    else immediateClaim?.onUnknown(error);
+    for (const { claim } of claims) {
+      if (!isSent || isNotApplied(error)) claim.onRejected();
+      else claim.onUnknown(error);
+    }
     throw error;
   }
   outcomes?.writeSeparately();
-  immediateClaim?.onRejected();
+  for (const { claim } of claims) claim.onRejected();
   return false;
 };
 

@@ -28,6 +28,7 @@ import {
 import { WRITE_OPS_MAX, type WriteChannel } from '../store/write-channel';
 import { type LoadedClaim, loadClaim } from './claim';
 import type { ClaimCache } from './claim-cache';
+import type { Enqueuer } from './enqueue';
 import type { JobMetricsSink } from './job-metrics';
 import type { Limits } from './limits';
 
@@ -63,6 +64,7 @@ export type ExternalOutcomeWriterDeps = {
   readonly local?: {
     readonly claimCache: ClaimCache;
     readonly limits: Pick<Limits, 'freed'>;
+    readonly join: Enqueuer['join'];
     /** Called for each outcome that this writer has stored. */
     readonly onEnded: (worker: ExternalWorker, jobId: string, fence: string) => void;
   };
@@ -212,7 +214,7 @@ const writeOutcomes = async (
     local !== undefined && cached.size > 0 ? local.limits.freed(queues) : await readFreedStep(etcd, queues, signal),
   ]);
   for (const { claim } of parts) local?.claimCache.delete(claim);
-  const result = await channel.write(write, { signal, retryUntilKnown: true });
+  const result = (await local?.join(write)) ?? (await channel.write(write, { signal, retryUntilKnown: true }));
   if (!result.ok) {
     for (const { item } of included) item.tries += 1;
     return [...included.map(({ item }) => item), ...deferred];

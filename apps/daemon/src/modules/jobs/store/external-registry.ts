@@ -29,6 +29,7 @@ import {
 const KINDS_MAX = 256;
 const READ_PAGE_SIZE = 500;
 const MAX_TRIES = 5;
+export const EXTERNAL_ID_PREFIX = 'x-';
 
 export type ExternalWorker = JobRequests & {
   readonly registration: Registration;
@@ -72,7 +73,7 @@ export const createExternalRegistry = ({
 }): ExternalRegistry => ({
   register: async ({ name, lease }, signal) => {
     // Worker IDs are never reused, so a worker that was fenced off cannot become valid again.
-    const id = `x-${toSlug(name)}-${randomHex(8)}`;
+    const id = `${EXTERNAL_ID_PREFIX}${toSlug(name)}-${randomHex(8)}`;
     const record: WorkerRecord = { v: 1, replica: name, startedAtMs: clock.now(), external: { leaseSeconds: lease } };
     const registration = await registerWorker(etcd, { id, ttlSeconds: lease, record }, signal);
     return {

@@ -28,7 +28,7 @@ type ReplicaState = {
   canClaim: boolean;
   /** Runs before each transaction is sent. */
   beforeTxn: (txn: Parameters<EtcdClient['txn']>[0]) => Promise<unknown> | undefined;
-  /** The number of claim requests that are waiting for new jobs. */
+  /** The number of workers that have credit for new jobs. */
   waitingRequests: number;
   readonly auditedRejections: string[];
   readonly metrics: Record<string, number>;
@@ -125,8 +125,8 @@ const countMetrics = ({ metrics }: ReplicaState): JobMetricsSink => {
 
 const countWaitingRequests = (enqueuer: Enqueuer, state: ReplicaState): Enqueuer => ({
   ...enqueuer,
-  offerTo: (propose) => {
-    const endOffer = enqueuer.offerTo(propose);
+  offerTo: (claimer) => {
+    const endOffer = enqueuer.offerTo(claimer);
     state.waitingRequests += 1;
     return () => {
       state.waitingRequests -= 1;

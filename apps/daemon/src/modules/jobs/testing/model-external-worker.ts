@@ -14,7 +14,7 @@ type ModelWorkerDeps = {
   readonly usesSync: boolean;
 };
 /** A registration, with the reports that no response has acknowledged yet. */
-type Session = { readonly id: string; reports: readonly Partial<JobReport>[] };
+type Session = { readonly id: string; turn?: string | undefined; reports: readonly Partial<JobReport>[] };
 type Round = RequestSignals & Pick<ModelWorkerDeps, 'effect'> & { readonly workers: ExternalWorkers };
 
 const CLAIM = { kinds: ['model.outside'], wait: 5, holding: [] };
@@ -56,8 +56,9 @@ const runSingleJobRound = async ({ id }: Session, { workers, effect, ...signals 
 /** Sends the pending reports and runs the next jobs. Some responses are dropped, and some jobs are released. */
 const runSyncRound = async (session: Session, { workers, effect, ...signals }: Round): Promise<void> => {
   const input = SyncWorkerInputSchema.parse({ ...session, claim: { ...CLAIM, max: 30 } });
-  const { jobs } = await workers.sync(input, signals);
+  const { jobs, turn } = await workers.sync(input, signals);
   if (Math.random() < 0.2) return;
+  session.turn = turn;
   session.reports = jobs.map(({ id: jobId, fence, attempt, payload }) => {
     if (Math.random() < 0.1) return { jobId, fence, outcome: 'released' };
     effect({ id: jobId, fence });

@@ -14,6 +14,7 @@ import { keys } from '../../../platform/store/keys';
 import { createExternalOutcomeWriter, type ExternalOutcomeWriter } from '../lifecycle/external-outcome-writer';
 import {
   createExternalRegistry,
+  EXTERNAL_ID_PREFIX,
   type ExternalRegistry,
   type ExternalWorker,
   isExternalId,
@@ -42,9 +43,34 @@ export type ExternalMonitorDeps = {
 
 type RunningAttempt = { readonly claim: FoundClaim; readonly id: string; readonly timeoutMs: number | null };
 
+/**
+ * Returns a function that reads the claims of external workers. After it has found none, it sends no request until a
+ * watch reports a change. The watch ends at its first event, because a busy queue changes claims all the time.
+ */
+const createClaimsReader = (etcd: JobsEtcd) => {
+  let isEmpty = false;
+  const watchForChange = async (revision: bigint, signal: AbortSignal): Promise<void> => {
+    const prefix = `${keys.jobs.claims}${EXTERNAL_ID_PREFIX}`;
+    for await (const { events } of etcd.watch({ prefix, fromRevision: revision + 1n, signal }))
+      if (events.length > 0) return;
+  };
+  const markChanged = (): void => {
+    isEmpty = false;
+  };
+  return async (signal: AbortSignal): Promise<readonly FoundClaim[]> => {
+    if (isEmpty) return [];
+    const { claims, revision } = await readClaims(etcd, {}, signal);
+    const external = claims.filter(({ worker }) => isExternalId(worker));
+    isEmpty = external.length === 0;
+    if (isEmpty) void watchForChange(revision, signal).then(markChanged, markChanged);
+    return external;
+  };
+};
+
 /** Returns a function that runs one idempotent check of all external workers' claims. */
 export const createExternalMonitor = (deps: ExternalMonitorDeps): ((signal: AbortSignal) => Promise<void>) => {
   const firstSeenAt = new Map<string, number>();
+  const readExternalClaims = createClaimsReader(deps.etcd);
 
   /** Returns the milliseconds since this condition was first observed. */
   const trackAgeMs = (condition: string, activeConditions: Set<string>): number => {
@@ -76,10 +102,13 @@ export const createExternalMonitor = (deps: ExternalMonitorDeps): ((signal: Abor
     if (deps.mayHaveMissed(0n, RECONNECT_GRACE_MS)) await renewExternalLeases(deps, signal);
     const external = new Set(deps.isPrimary() ? deps.external() : []);
     const activeConditions = new Set<string>();
-    const { claims } = external.size === 0 ? { claims: [] } : await readClaims(deps.etcd, {}, signal);
-    for (const claim of claims.filter(({ worker }) => external.has(worker))) {
-      const worker = await deps.registry.find(claim.worker, signal).catch(ignoreIfGone);
-      if (worker === null) continue;
+    const claims = external.size === 0 ? [] : await readExternalClaims(signal);
+    const workers = new Map<string, ExternalWorker | null>();
+    for (const id of new Set(claims.map(({ worker }) => worker)))
+      if (external.has(id)) workers.set(id, await deps.registry.find(id, signal).catch(ignoreIfGone));
+    for (const claim of claims) {
+      const worker = workers.get(claim.worker);
+      if (!worker) continue;
       for (const { id, timeoutMs } of claim.jobs) {
         const end = getForcedOutcome({ claim, id, timeoutMs: timeoutMs ?? null }, worker, activeConditions);
         if (end === null) continue;
@@ -120,6 +149,8 @@ const renewExternalLeases = async (
 };
 
 const CHECK_INTERVAL_MS = 1_000;
+/** The interval while no external worker is registered. A registration wakes the loop. */
+const IDLE_INTERVAL_MS = 3_600_000;
 
 /**
  * Starts the check loop of one built-in worker. The loop ends attempts only while that worker is the primary worker.
@@ -139,5 +170,14 @@ export const startExternalMonitor = (
     isCancelled: (id) => queueCache.cancelRequests().has(id),
     onJobFinished: (id) => deps.dependents.notifyFinished([id]),
   });
-  return runLoop({ name: 'external workers', everyMs: CHECK_INTERVAL_MS, run, signal, logger, clock });
+  const hasWorkers = (): boolean => queueCache.workerList().external.size > 0;
+  const everyMs = (): number => (hasWorkers() ? CHECK_INTERVAL_MS : IDLE_INTERVAL_MS);
+  const loop = runLoop({ name: 'external workers', everyMs, run, signal, logger, clock });
+  let hadWorkers = hasWorkers();
+  const unsubscribe = queueCache.listen(() => {
+    if (hasWorkers() && !hadWorkers) loop.wake();
+    hadWorkers = hasWorkers();
+  });
+  signal.addEventListener('abort', unsubscribe, { once: true });
+  return loop;
 };
