@@ -60,26 +60,38 @@ export type QueueCaseName = (typeof QUEUE_CASE_NAMES)[number];
 
 export const QUEUE_CASES: Readonly<Record<QueueCaseName, QueueCase>> = {
   plain: { ...PLAIN, title: 'Plain jobs', share: 1 },
-  'own-id': { ...PLAIN, title: 'Own IDs', share: 0.25, getOptions: (number) => ({ ownId: `order-${number}` }) },
-  priorities: { ...PLAIN, title: 'Priorities', share: 0.25, getOptions: (number) => ({ priority: number % 10 }) },
+  'own-id': {
+    ...PLAIN,
+    title: 'Own IDs',
+    share: 0.25,
+    getOptions: (number) => ({ ownId: `order-${number}` }),
+    target: 1.2,
+  },
+  priorities: {
+    ...PLAIN,
+    title: 'Priorities',
+    share: 0.25,
+    getOptions: (number) => ({ priority: number % 10 }),
+    target: 1.2,
+  },
   unique: {
     ...PLAIN,
     title: 'Unique keys',
     share: 0.25,
     getOptions: (number) => ({ uniqueKey: `user-${number}` }),
-    target: 1,
+    target: 1.2,
   },
   delayed: {
     ...PLAIN,
     title: 'Delayed jobs',
     share: 0.25,
     getOptions: (number) => ({ delayMs: 100 + (number % 100) }),
-    target: 1,
+    target: 1.2,
   },
   '20-queues': { ...PLAIN, title: '20 queues', share: 0.5, queues: 20, target: 1.2 },
   '10-kb': { ...PLAIN, title: '10 KB payloads', share: 0.25, payloadBytes: 10_000, target: 1 },
-  '16-callers': { ...PLAIN, title: '16 callers', share: 0.5, callers: 16, target: 0.8 },
-  '1-caller': { ...PLAIN, title: 'One caller', share: 0.1, callers: 1, target: 0.22 },
+  '16-callers': { ...PLAIN, title: '16 callers', share: 0.5, callers: 16, target: 1 },
+  '1-caller': { ...PLAIN, title: 'One caller', share: 0.1, callers: 1, target: 0.4 },
 };
 
 /** Each case has its own queues, so that its count of finished jobs excludes other cases and Quorate's own jobs. */

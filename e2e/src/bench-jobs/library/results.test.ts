@@ -48,7 +48,7 @@ describe('library benchmark results', () => {
   it('compares each case with the runs of BullMQ in the same case', () => {
     const delayed = [run('quorate-1', { jobsPerSecond: 300 }), run('bullmq', { jobsPerSecond: 400 })];
     const all = [...runs, ...delayed.map((other): Run => ({ ...other, caseName: 'delayed' }))];
-    expect(evaluateTargets(all).at(-1)).toMatchObject({ measured: '0.75', comparison: '≥ 1', verdict: 'missed' });
+    expect(evaluateTargets(all).at(-1)).toMatchObject({ measured: '0.75', comparison: '≥ 1.2', verdict: 'missed' });
     expect(renderResults(all)).toContain('| Plain jobs | 1500 (1.50 ×) | 700 (0.70 ×) | 1000 |');
     expect(renderResults(all)).toContain('| Delayed jobs | 300 (0.75 ×) | – | 400 |');
   });
