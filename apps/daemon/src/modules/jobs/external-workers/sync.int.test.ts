@@ -154,6 +154,14 @@ describe('the reports of a sync request', () => {
     expect(await n1.readCounts()).toMatchObject({ succeeded: 130 });
   });
 
+  it('keep the progress of a running job between two finished jobs', async () => {
+    const n1 = await start();
+    const held = await n1.hold(5);
+    await n1.report(held.map((job) => toReport(job, { percent: 40 })));
+    await n1.report(held.toSpliced(2, 1).map((job) => toReport(job, { outcome: 'succeeded' })));
+    expect(await readKeys(keys.jobs.progress(''))).toMatchObject([{ key: keys.jobs.progress(held[2]?.id ?? '') }]);
+  });
+
   it('fail only the job whose result is too large', async () => {
     const n1 = await start();
     const held = await n1.hold(30);

@@ -14,7 +14,7 @@ import { findEvicted, jobEvictedError } from '../store/history-store';
 import { readFreedStep } from '../store/limits-store';
 import { createBudget, fitOutcomes, planOutcomes } from '../store/outcome-store';
 import { type PayloadVault, redactFailure } from '../store/payload-vault';
-import { dropProgress, findJobsWithProgress } from '../store/progress-store';
+import { dropAllProgress } from '../store/progress-store';
 import { type FoundJob, findJobs } from '../store/read-store';
 import { joinWrites } from '../store/records';
 import {
@@ -48,8 +48,6 @@ type PendingOutcome = ExternalOutcome & {
 const MAX_TRIES = 50;
 /** The maximum number of outcomes that one round considers. Successful jobs of one page cost a single operation. */
 const MAX_BATCH_SIZE = 1_000;
-/** The maximum number of progress keys that one transaction deletes. */
-const MAX_PROGRESS_DELETES = 50;
 
 export type ExternalOutcomeWriterDeps = {
   readonly etcd: JobsEtcd;
@@ -168,12 +166,8 @@ const writeOutcomes = async (
   batch: readonly PendingOutcome[],
 ): Promise<readonly PendingOutcome[]> => {
   const { etcd, channel, local, signal } = deps;
-  const ids = batch.map(({ jobId }) => jobId);
-  const [{ claims, cached }, withProgress] = await Promise.all([
-    findClaims(deps, batch),
-    findJobsWithProgress(etcd, ids, signal),
-  ]);
-  const { found, missing, postponed } = matchClaims(claims, batch, withProgress);
+  const { claims, cached } = await findClaims(deps, batch);
+  const { found, missing, postponed } = matchClaims(claims, batch);
   await handleMissingClaims(etcd, missing, signal);
   const reported = claims.flatMap((claim) => {
     const fence = getFencingToken(claim);
@@ -182,7 +176,7 @@ const writeOutcomes = async (
   });
   const unloaded = reported.flatMap(({ claim, jobs }) => (cached.has(claim.key) ? [] : jobs));
   const values = await readJobValues(etcd, { jobs: unloaded }, signal);
-  const budget = createBudget(WRITE_OPS_MAX - Math.min(withProgress.size, MAX_PROGRESS_DELETES));
+  const budget = createBudget(WRITE_OPS_MAX);
   const endedAtMs = deps.clock.now();
   const parts = reported.flatMap(({ claim, jobs }) => {
     const reportedIds = new Set(jobs.map(({ id }) => id));
@@ -193,6 +187,8 @@ const writeOutcomes = async (
         const item = found.get(job.id) as PendingOutcome;
         return { job, item, end: redactEnd(deps, item.end, job.record), endedAtMs };
       });
+    // Deleting progress that may not exist costs less than reading it first.
+    budget.ops -= dropAllProgress(jobs).length;
     const outcomes = fitOutcomes(all, budget);
     return outcomes.length === 0 ? [] : [{ claim, outcomes }];
   });
@@ -205,7 +201,7 @@ const writeOutcomes = async (
   }
   const ended = parts.map(({ claim, outcomes }) => planOutcomes(deps, claim, outcomes));
   const queues = included.flatMap(({ job }) => job.record?.queue ?? []);
-  const progressDeletes = included.flatMap(({ job }) => (withProgress.has(job.id) ? [dropProgress(job.id)] : []));
+  const progressDeletes = dropAllProgress(included.map(({ job }) => job));
   const workers = new Map(included.map(({ item }) => [getWorkerId(item), item.worker.registration]));
   const write = joinWrites([
     { compares: [...workers.values()].map(registered), ops: progressDeletes },
@@ -235,13 +231,9 @@ const writeOutcomes = async (
 
 /**
  * Matches each outcome to a claim, by worker, fencing token and job ID. An outcome is postponed to a later transaction
- * if it is the second one for its job, or if too many jobs have progress to delete.
+ * if it is the second one for its job.
  */
-const matchClaims = (
-  claims: readonly FoundClaim[],
-  batch: readonly PendingOutcome[],
-  withProgress: ReadonlySet<string>,
-) => {
+const matchClaims = (claims: readonly FoundClaim[], batch: readonly PendingOutcome[]) => {
   const heldJobs = new Map<string, ReadonlySet<string>>(
     claims.map(
       (claim) => [`${claim.worker} ${getFencingToken(claim)}`, new Set(claim.jobs.map(({ id }) => id))] as const,
@@ -250,11 +242,9 @@ const matchClaims = (
   const found = new Map<string, PendingOutcome>();
   const missing: PendingOutcome[] = [];
   const postponed: PendingOutcome[] = [];
-  let progressDeletes = 0;
   for (const item of batch) {
     if (!heldJobs.get(`${getWorkerId(item)} ${item.fence}`)?.has(item.jobId)) missing.push(item);
     else if (found.has(item.jobId)) postponed.push(item);
-    else if (withProgress.has(item.jobId) && ++progressDeletes > MAX_PROGRESS_DELETES) postponed.push(item);
     else found.set(item.jobId, item);
   }
   return { found, missing, postponed };

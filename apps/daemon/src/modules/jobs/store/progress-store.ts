@@ -1,5 +1,6 @@
 /** Stores the latest progress of each running job, attached to the lease of the job's worker. */
 
+import { getJobSlot, getPageName, idInPage } from '@quorate/core/jobs/job-id';
 import type { Op } from '@quorate/etcd/api';
 import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
@@ -36,17 +37,19 @@ export const putProgress = (worker: Registration, id: string, { percent, message
 
 export const dropProgress = (id: string): Op => ({ kind: 'delete', key: keys.jobs.progress(id) });
 
-/** Returns those of the job IDs that have stored progress, with one read. */
-export const findJobsWithProgress = async (
-  etcd: Pick<JobsEtcd, 'range'>,
-  ids: readonly string[],
-  signal: AbortSignal,
-): Promise<ReadonlySet<string>> => {
-  let commonPrefix = ids[0] ?? '';
-  for (const id of ids) while (!id.startsWith(commonPrefix)) commonPrefix = commonPrefix.slice(0, -1);
-  const { kvs } = await etcd.range({ prefix: keys.jobs.progress(commonPrefix), keysOnly: true }, { signal });
-  const stored = new Set(kvs.map(({ key }) => key));
-  return new Set(stored.size === 0 ? [] : ids.filter((id) => stored.has(keys.jobs.progress(id))));
+/** Deletes any progress of these jobs, with one operation for each run of consecutive slots in a page. */
+export const dropAllProgress = (jobs: readonly { readonly id: string }[]): Op[] => {
+  const runs: { first: string; last: string }[] = [];
+  for (const { id } of jobs) {
+    const run = runs.at(-1);
+    if (run !== undefined && id === idInPage(getPageName(run.last), getJobSlot(run.last) + 1)) run.last = id;
+    else runs.push({ first: id, last: id });
+  }
+  return runs.map(({ first, last }) => ({
+    kind: 'delete',
+    key: keys.jobs.progress(first),
+    through: keys.jobs.progress(last),
+  }));
 };
 
 /** Reads the progress of these jobs. Jobs without progress are omitted. */
