@@ -107,12 +107,11 @@ const measureRestoreCpu: Measure = async function* (steps, { scale }) {
   execFileSync('find', [dir, '-type', 'f', '-exec', 'sync', '{}', '+']);
   const label = "Complete restore on the repository's node: CPU time / restic restore";
   const base = exitedChildrenCpuMs() - beforeMs;
-  const target = { limit: 1.5, format: formatMs };
   const instant = await steps.measure(() => steps.restore(backup.id, { node: 'storage' }));
-  yield toRatioRow(label, { value: instant.cpuMs, base }, target);
+  yield toRatioRow(label, { value: instant.cpuMs, base }, { limit: 1.3, format: formatMs });
   await steps.deleteVm('restored');
   const copyFirst = await steps.measure(() => steps.restore(backup.id, { node: 'storage', copyFirst: true }));
-  yield toRatioRow(`${label}, with --copy-first`, { value: copyFirst.cpuMs, base }, target);
+  yield toRatioRow(`${label}, with --copy-first`, { value: copyFirst.cpuMs, base }, { limit: 1.5, format: formatMs });
 };
 
 const readProcNumber = (pid: number | undefined, file: string, field: string): number =>

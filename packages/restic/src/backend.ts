@@ -15,7 +15,7 @@ export type Backend = {
   readonly location: string;
   /** Creates or replaces a file atomically. Afterward, the file is durable and the caller may reuse `content`. */
   readonly save: (file: FileHandle, content: Buffer, signal: AbortSignal) => Promise<void>;
-  /** Returns null if the file does not exist. A range is shortened at the end of the file. */
+  /** Returns null if the file does not exist. A range is shortened at the end of the file. The caller owns the result. */
   readonly load: (file: FileHandle, signal: AbortSignal, range?: ByteRange) => Promise<Buffer | null>;
   /** Lists a directory in any order. A missing directory is empty. */
   readonly list: (type: Directory, signal: AbortSignal) => Promise<ListedFile[]>;

@@ -1,6 +1,7 @@
 /** Reads the blobs of a snapshot with exact range requests, without a lock on the repository. */
 import { isDeepStrictEqual } from 'node:util';
 import { AppError } from '@quorate/core/errors/app-error';
+import { freeBuffer } from '@quorate/kit/blocks';
 import { createFairQueue } from '@quorate/kit/fair-queue';
 import { shareNextRun } from '@quorate/kit/mutex';
 import { type BlobIndex, type BlobLocation, listIndexFiles, loadIndex } from './blob-index';
@@ -96,6 +97,13 @@ export const openBlobReader = async (repository: Repository, snapshotId: string)
           return (stored && (await decode(location, stored))) ?? loadBlob(location.id, 'data');
         };
         for (const location of run.blobs) chunks.set(location.id, extract(location));
+        const extracted = Promise.allSettled(run.blobs.map(({ id }) => chunks.get(id)));
+        extracted
+          .then(() => loading)
+          .then(
+            (stored) => stored && freeBuffer(stored),
+            () => undefined,
+          );
       }
       return chunks;
     },
@@ -130,5 +138,11 @@ export const decodeChunk = async (
   const plaintext = decryptWithoutMac(repository.key, stored);
   if (plaintext === null) return null;
   const content = entry.uncompressed_length ? await decompress(plaintext, CHUNK_BYTES).catch(() => null) : plaintext;
+  if (content !== plaintext) freeBuffer(plaintext);
   return content !== null && computeId(content) === entry.id ? content : null;
+};
+
+/** Frees a decoded chunk. A full chunk shares its memory with nothing, although that memory can be slightly larger. */
+export const freeChunk = (chunk: Buffer): void => {
+  if (chunk.length === CHUNK_BYTES) freeBuffer(new Uint8Array(chunk.buffer));
 };

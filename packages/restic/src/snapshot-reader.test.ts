@@ -47,6 +47,22 @@ describe('a stored disk', () => {
     await expect(disk.read(Buffer.alloc(2), content.length - 1)).rejects.toThrow(RangeError);
   });
 
+  it('returns the right bytes although other reads evict its chunks before they have arrived', async () => {
+    const repository = await createTestRepository();
+    // The cache holds 32 MiB.
+    const content = Buffer.alloc(40 * MIB);
+    for (let offset = 0; offset < content.length; offset += CHUNK)
+      content.fill(randomBytes(99), offset, offset + CHUNK);
+    const disk = await openDisk(repository, await backUp(repository, content), content.length);
+    const readFrom = async (offset: number): Promise<boolean> => {
+      const target = Buffer.alloc(content.length - offset, 'not read');
+      await disk.read(target, offset);
+      return target.equals(content.subarray(offset));
+    };
+    expect(await Promise.all([0, 30 * MIB + 1, 1].map(readFrom))).toEqual([true, true, true]);
+    expect(await readFrom(MIB)).toBe(true);
+  });
+
   it('fetches each chunk once and nothing else, even if the chunks are spread over many backups', async () => {
     const repository = await createTestRepository();
     const content = randomBytes(8 * MIB);

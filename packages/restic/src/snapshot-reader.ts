@@ -1,7 +1,7 @@
 /** Gives random access to the disks of one snapshot. Restores, verifications and file restores all read through it. */
 import { setMaxListeners } from 'node:events';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type BlobReader, openBlobReader } from './blob-reader';
+import { type BlobReader, freeChunk, openBlobReader } from './blob-reader';
 import { CHUNK_BYTES } from './disk-chunks';
 import { type DiskMap, loadDiskMap } from './disk-map';
 import { type DiskFile, loadNodes } from './disk-tree';
@@ -31,6 +31,7 @@ export type SnapshotReader = {
 };
 
 type ChunkCache = ReturnType<typeof createChunkCache>;
+type ChunkRequest = { readonly isUrgent: boolean; readonly use?: (chunk: Buffer, index: number) => void };
 /** A sequence of reads. `start`, `end` and `prefetchedEnd` are positions in the disk's list of data chunks. */
 type Stream = { readonly start: number; end: number; prefetchedEnd: number };
 
@@ -89,22 +90,20 @@ const createStoredDisk = (cache: ChunkCache, map: DiskMap, file: DiskFile): Stor
       if (target.length === 0) return;
       const start = map.countBefore(Math.floor(offset / CHUNK_BYTES));
       const end = map.countBefore(Math.ceil(endOffset / CHUNK_BYTES));
-      const pending = cache.get(map.getIds(start, end), { isUrgent: true });
+      const copyChunk = (chunk: Buffer, index: number): void => {
+        const chunkOffset = map.getOffset(start + index);
+        if (chunk.length !== Math.min(CHUNK_BYTES, sizeBytes - chunkOffset)) throw unreadableFileError(file);
+        chunk.copy(target, Math.max(0, chunkOffset - offset), Math.max(0, offset - chunkOffset));
+      };
+      if (end - start < Math.ceil(endOffset / CHUNK_BYTES) - Math.floor(offset / CHUNK_BYTES)) target.fill(0);
+      const pending = cache.read(map.getIds(start, end), { isUrgent: true, use: copyChunk });
       if (end > start) {
         const ahead = planReadAhead(start, end);
-        void cache.get(map.getIds(ahead.start, ahead.end), { isUrgent: false });
+        void Promise.allSettled(cache.read(map.getIds(ahead.start, ahead.end), { isUrgent: false }));
       }
       // A repeated read must not find a chunk of this read that is still about to fail.
       await Promise.allSettled(pending);
-      let filledBytes = 0;
-      for (const [index, chunk] of (await Promise.all(pending)).entries()) {
-        const chunkOffset = map.getOffset(start + index);
-        if (chunk.length !== Math.min(CHUNK_BYTES, sizeBytes - chunkOffset)) throw unreadableFileError(file);
-        const targetStart = Math.max(0, chunkOffset - offset);
-        target.fill(0, filledBytes, targetStart);
-        filledBytes = targetStart + chunk.copy(target, targetStart, Math.max(0, offset - chunkOffset));
-      }
-      target.fill(0, filledBytes);
+      await Promise.all(pending);
     },
   };
 };
@@ -129,29 +128,39 @@ const createReadAheadPlanner = (count: number) => {
   };
 };
 
-/** Keeps the most recently requested chunks, including those that are still being read. Failures are not kept. */
+/**
+ * Keeps the most recently requested chunks, including those that are still being read. Failures are not kept. An
+ * evicted chunk is freed immediately, because the garbage collector would trace the whole heap for every few dozen MiB.
+ */
 const createChunkCache = (blobs: BlobReader) => {
   const chunks = new Map<string, Promise<Buffer>>();
+  const evictTo = (count: number): void => {
+    for (const [id, chunk] of chunks) {
+      if (chunks.size <= count) break;
+      chunks.delete(id);
+      // The callbacks of a promise run in order, so every earlier `read` uses the chunk first.
+      chunk.then(freeChunk, () => undefined);
+    }
+  };
   return {
-    /** Returns one promise for each ID. The caller does not have to await them. */
-    get: (ids: readonly string[], options: { readonly isUrgent: boolean }): Promise<Buffer>[] => {
+    /** Calls `use` with each chunk, which is valid only during that call. Returns one promise for each ID. */
+    read: (ids: readonly string[], { isUrgent, use }: ChunkRequest): Promise<void>[] => {
       const missingIds = new Set(ids.filter((id) => !chunks.has(id)));
-      for (const [id, chunk] of blobs.loadData(missingIds, options)) {
+      for (const [id, chunk] of blobs.loadData(missingIds, { isUrgent })) {
         chunks.set(id, chunk);
         chunk.catch(() => chunks.get(id) === chunk && chunks.delete(id));
       }
-      const requested = ids.flatMap((id) => {
+      const requested = ids.map((id, index) => {
         const chunk = chunks.get(id);
+        if (chunk === undefined) throw new Error(`chunk ${id} was not requested from the repository`);
         // Inserting the chunk again moves it to the end of the map.
-        if (chunk !== undefined && chunks.delete(id)) chunks.set(id, chunk);
-        return chunk ?? [];
-      });
-      for (const id of chunks.keys()) {
-        if (chunks.size <= CACHED_CHUNKS) break;
         chunks.delete(id);
-      }
+        chunks.set(id, chunk);
+        return chunk.then((content) => use?.(content, index));
+      });
+      evictTo(CACHED_CHUNKS);
       return requested;
     },
-    clear: (): void => chunks.clear(),
+    clear: (): void => evictTo(0),
   };
 };

@@ -101,6 +101,25 @@ describe('the NBD server', () => {
     expect(started).toBe(3);
   });
 
+  it('keeps the data of a reply until a slow client has accepted it', async () => {
+    const content = randomBytes(4 * MIB);
+    let started = 0;
+    const { path } = await serve({
+      read: async (target) => {
+        content.copy(target);
+        started += 1;
+      },
+    });
+    const socket = await sendReads(path, [content.length, content.length]);
+    await expect.poll(() => started).toBe(2);
+    const received: Buffer[] = [];
+    socket.on('data', (chunk: Buffer) => received.push(chunk)).resume();
+    // A reply has a header of 16 bytes.
+    const readLastReplies = () => Buffer.concat(received).subarray(-2 * content.length - 16);
+    await expect.poll(() => readLastReplies().subarray(0, content.length).equals(content)).toBe(true);
+    expect(readLastReplies().subarray(-content.length).equals(content)).toBe(true);
+  });
+
   it('closes connections beyond the limit, and those with an oversized option', async () => {
     const { path } = await serve({});
     const { socket, reader } = await connectNbd(path);

@@ -3,6 +3,7 @@
  * client may be a QEMU that a guest has compromised, so every length, the connections and the memory are limited.
  */
 import type { Socket } from 'node:net';
+import { freeBuffer } from '@quorate/kit/blocks';
 import { createMutex } from '@quorate/kit/mutex';
 import { listenSocket } from '../sockets';
 import {
@@ -23,7 +24,10 @@ export type NbdExport = {
   readonly sizeBytes: number;
   /** The byte ranges that may contain data, sorted and without overlaps. */
   readonly extents: readonly { readonly offset: number; readonly length: number }[];
-  /** Fills `target`, which contains zeros. A rejection becomes `EIO`. `signal` aborts when the client is gone. */
+  /**
+   * Fills `target`, which contains zeros and is freed after the reply. A rejection becomes `EIO`. `signal` aborts when the
+   * client is gone.
+   */
   readonly read: (target: Buffer, offset: number, signal: AbortSignal) => Promise<void>;
 };
 type Exports = ReadonlyMap<string, NbdExport>;
@@ -251,7 +255,10 @@ const transmit = async ({ socket, take, signal }: Connection, session: Session, 
       const release = await reserve(Math.max(MIN_REQUEST_BYTES, dataBytes), signal);
       const handled: Promise<void> = buildReply(session, request, signal)
         .catch(() => encodeError(session, request, ERROR_NUMBER.io))
-        .then(({ header, payload }) => send(socket, header, payload))
+        .then(async ({ header, payload }) => {
+          await send(socket, header, payload);
+          if (payload !== undefined && !socket.destroyed) freeBuffer(payload);
+        })
         .finally(() => {
           release();
           pending.delete(handled);
