@@ -17,7 +17,7 @@ import { type SteadyWrite, startSteadyWrites } from './steady-writes';
 import { restoreManually, saveWithEtcdctl } from './upstream-backup';
 
 const MEGABYTES = 256;
-const LIMITS = { snapshot: 1.1, writes: 1.5, verify: 1.5, openMs: 3_000, aboveIdleMib: 100 } as const;
+const LIMITS = { snapshot: 1.1, writes: 1.5, verify: 1.5, openMs: 3_000, aboveIdleMib: 85 } as const;
 /** How long each round writes without a backup, to measure the normal write latency. */
 const QUIET_MS = 4_000;
 const WRITES_PER_SECOND = 30;
@@ -33,9 +33,10 @@ export const backupBenchmark: Benchmark = {
   run: (context) =>
     withBenchCluster(context, { voters: 3 }, async (cluster) => {
       const replica = cluster.replica(1);
-      await fillDatabase(cluster.replica(0), MEGABYTES);
-      const idle = readRssBytes(replica);
-      const memory = watchMemory(replica);
+      const megabytes = Math.ceil(MEGABYTES * (context.share ?? 1));
+      await fillDatabase(cluster.replica(0), megabytes);
+      const creator = watchMemory(replica);
+      const receivers = cluster.replicas.filter((other) => other !== replica).map(watchMemory);
       const rounds: Round[] = [];
       for (let roundNumber = 1; roundNumber <= context.rounds; roundNumber += 1) {
         const round = await measureRound(context, cluster, replica);
@@ -46,14 +47,14 @@ export const backupBenchmark: Benchmark = {
         );
       }
       const openMs = await openSnapshot(cluster, replica);
-      const peak = memory.stop();
       return [
-        ...compareWithUpstream(rounds),
-        rowWithLimit(`Time to open a ${MEGABYTES} MB backup for the first time`, openMs, {
+        ...compareWithUpstream(rounds, megabytes),
+        rowWithLimit(`Time to open a ${megabytes} MB backup for the first time`, openMs, {
           limit: LIMITS.openMs,
           format: formatMs,
         }),
-        memoryRow(peak - idle),
+        memoryRow('creates, verifies and sends the backups', creator.stop()),
+        memoryRow('receives and verifies their copies', Math.max(...receivers.map(({ stop }) => stop()))),
       ];
     }),
 };
@@ -94,26 +95,28 @@ const openSnapshot = async (cluster: Cluster, replica: Replica): Promise<number>
 };
 
 const readRssBytes = (replica: Replica): number => residentBytes(replica.pid() ?? -1) ?? Number.NaN;
+/** `stop` returns the largest growth of the daemon's resident memory, in bytes. */
 const watchMemory = (replica: Replica) => {
-  let peak = 0;
+  const idle = readRssBytes(replica);
+  let peak = idle;
   const timer = setInterval(() => {
     peak = Math.max(peak, readRssBytes(replica));
   }, 250);
   return {
     stop: (): number => {
       clearInterval(timer);
-      return peak;
+      return peak - idle;
     },
   };
 };
 
-const memoryRow = (bytes: number): ResultRow =>
-  rowWithLimit('Additional daemon memory during the backup operations', bytes / MIB, {
+const memoryRow = (role: string, bytes: number): ResultRow =>
+  rowWithLimit(`Additional memory of a daemon that ${role}`, bytes / MIB, {
     limit: LIMITS.aboveIdleMib,
     format: (size) => `${size.toFixed(0)} MiB`,
   });
 
-const compareWithUpstream = (rounds: readonly Round[]): readonly ResultRow[] => {
+const compareWithUpstream = (rounds: readonly Round[], megabytes: number): readonly ResultRow[] => {
   const medianOf = (pick: (round: Round) => number): number => median(rounds.map(pick));
   const ratioRow = (
     label: string,
@@ -136,7 +139,7 @@ const compareWithUpstream = (rounds: readonly Round[]): readonly ResultRow[] => 
       0.99,
     );
   const verifyMs = [medianOf(({ ours }) => ours.verifyMs), medianOf(({ upstream }) => upstream.verifyMs)] as const;
-  const size = `${MEGABYTES} MB`;
+  const size = `${megabytes} MB`;
   return [
     ratioRow(
       `Time to create a ${size} backup at ${WRITES_PER_SECOND} writes/s, median of ${rounds.length}`,

@@ -20,7 +20,7 @@ const HELP = `npm run bench [-- OPTIONS]: Benchmark Quorate on this host.
   --rounds N       Number of times to repeat each measurement (default ${DEFAULT_ROUNDS})
   --beside COMMIT  Alternate between this build and a build of COMMIT. Supported by: ${COMPARABLE_BENCHMARKS.map((benchmark) => benchmark.name).join(', ')}
   --etcd DIR       Use the etcd in DIR for this build. Use --beside-etcd DIR for the baseline build.
-  --share S        Run "years" or a VM backup benchmark with a fraction of its data, such as 0.1, during development.
+  --share S        Run "years", "backup" or a VM backup benchmark with a fraction of its data, such as 0.1, during development.
   --minutes N      Duration of "storage-load" (default 60)
   --outside-load   Generate no load in "storage-load", because other programs load this host.
   --out FILE       File to append the results to (default .quorate/test/figures.md)

@@ -4,8 +4,7 @@ import type { SnapshotHasher } from './snapshot-hasher';
 
 /**
  * Streams a snapshot of the member's database and adds every chunk to the hasher. The last 32 bytes are the SHA-256
- * hash of the preceding bytes. Two buffers may be reused in turn, so a chunk is valid only until the chunk after the
- * next is requested.
+ * hash of the preceding bytes. A chunk is valid only until the next one is requested.
  * @throws AppError `ETCD_UNAVAILABLE`, `TIMEOUT` or `CANCELLED`.
  */
 export type StreamSnapshot = (

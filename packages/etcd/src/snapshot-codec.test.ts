@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { decodeSnapshot, type Encoding, encodeSnapshot, parseSnapshotFormat } from './snapshot-codec';
@@ -24,6 +25,24 @@ describe('encoding and decoding', () => {
     expect((await decode(stored, 777)).equals(plain)).toBe(true);
     if (encoding.compression === 'gzip') expect(stored.length).toBeLessThan(0.6 * plain.length);
     if (encoding.key !== null) expect(stored.includes(plain.subarray(-100))).toBe(false);
+  });
+
+  it.each(ENCODINGS)('decodes from a reused buffer for a slow consumer if a snapshot is $name', async (encoding) => {
+    const stored = await encodeToBuffer(plain, encoding);
+    const overwriteAfterUse = async function* () {
+      const buffer = Buffer.alloc(40_000);
+      for (let offset = 0; offset < stored.length; offset += buffer.length) {
+        yield buffer.subarray(0, stored.copy(buffer, 0, offset));
+        buffer.fill(0);
+      }
+    };
+    const copies: Buffer[] = [];
+    const format = parseSnapshotFormat(stored.subarray(0, 1_024));
+    for await (const chunk of decodeSnapshot(overwriteAfterUse(), format, keys)) {
+      await delay(2);
+      copies.push(Buffer.from(chunk));
+    }
+    expect(Buffer.concat(copies).equals(plain)).toBe(true);
   });
 
   it('produces standard gzip when only compressed, and unchanged bytes when not encoded', async () => {

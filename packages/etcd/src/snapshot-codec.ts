@@ -1,5 +1,6 @@
 /**
- * Compresses and encrypts etcd snapshots for storage, and decodes them again. Both directions are streamed.
+ * Compresses and encrypts etcd snapshots for storage, and decodes them again. Both directions are streamed, and a
+ * source may reuse a chunk's memory when the next chunk is requested.
  *
  * The first bytes identify a file's format, regardless of its name:
  * - A plain snapshot starts with a database page (zeros).
@@ -8,15 +9,14 @@
  *   `-> quorate KEY_ID COMPRESSION DATABASE_BYTES`. Decryption fails if that stanza is modified.
  */
 
-import { Readable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import { createGunzip, gzip } from 'node:zlib';
 import type { EncodingOptions } from '@quorate/core/cluster-backups/snapshots/encoding';
 import { SNAPSHOT_COMPRESSIONS } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { decryptStream, encryptStream } from '@quorate/kit/age';
-import { open } from '@quorate/kit/isolated-fs';
+import { freeBuffer, writeBlock } from '@quorate/kit/blocks';
+import { open, stat } from '@quorate/kit/isolated-fs';
 import * as z from 'zod';
 
 /** The age identity that the pki package derives from the cluster key `keyId`. */
@@ -80,7 +80,7 @@ async function* gzipStream(plain: AsyncIterable<Uint8Array>, databaseBytes: numb
   let isFirst = true;
   for await (const chunk of splitIntoMembers(plain)) {
     // Use one output buffer per member, because each additional buffer would have to wait for the main thread.
-    const compressed = compress(chunk, { level: GZIP_LEVEL, chunkSize: MEMBER_BYTES });
+    const compressed = compress(chunk, { level: GZIP_LEVEL, chunkSize: MEMBER_BYTES }).finally(() => freeBuffer(chunk));
     const member = isFirst ? compressed.then((first) => withDatabaseBytes(first, databaseBytes)) : compressed;
     isFirst = false;
     // The promise is awaited later. Until then, a rejection must not count as unhandled.
@@ -111,11 +111,21 @@ async function* splitIntoMembers(plain: AsyncIterable<Uint8Array>): AsyncGenerat
 }
 
 async function* gunzipStream(stored: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const gunzip = createGunzip({ chunkSize: GUNZIP_CHUNK_BYTES });
+  const feed = async (): Promise<void> => {
+    for await (const chunk of stored) {
+      await writeBlock(gunzip, chunk);
+      if (gunzip.destroyed) return;
+    }
+    gunzip.end();
+  };
+  // An error in the source also fails the loop below.
+  const feeding = feed().catch((error: Error) => {
+    gunzip.destroy(error);
+    throw error;
+  });
+  feeding.catch(() => undefined);
   try {
-    const gunzip = createGunzip({ chunkSize: GUNZIP_CHUNK_BYTES });
-    // An error in the source also fails the loop below.
-    const feeding = pipeline(Readable.from(stored, { objectMode: true, highWaterMark: 1 }), gunzip);
-    feeding.catch(() => undefined);
     for await (const chunk of gunzip) yield chunk as Buffer;
     await feeding;
   } catch (cause) {
@@ -171,27 +181,32 @@ export const parseSnapshotFormat = (head: Buffer): SnapshotFormat => {
  *   errors are passed through.
  */
 export const readSnapshotFormat = async (file: string): Promise<SnapshotFormat> => {
-  const handle = await open(file, 'r').catch((cause: unknown) => {
-    if (isMissing(cause))
-      throw new AppError('NOT_FOUND', {
-        message: `the file ${file} does not exist`,
-        hint: 'Specify the path of a backup file on this host.',
-        cause,
-      });
-    throw cause;
-  });
+  await requireSnapshotFile(file);
+  const handle = await open(file, 'r');
   try {
-    if (!(await handle.stat()).isFile())
-      throw new AppError('INVALID_INPUT', {
-        message: `${file} is not a regular file`,
-        hint: 'Specify a backup file, for example quorate-20260606T031500Z.db.',
-      });
     const head = Buffer.alloc(HEAD_BYTES);
     const { bytesRead } = await handle.read(head, 0, HEAD_BYTES, 0);
     return parseSnapshotFormat(head.subarray(0, bytesRead));
   } finally {
     await handle.close();
   }
+};
+
+/** Throws AppError `NOT_FOUND`, or `INVALID_INPUT` if the path is not a regular file. */
+export const requireSnapshotFile = async (file: string): Promise<void> => {
+  const stats = await stat(file).catch((cause: unknown) => {
+    if (!isMissing(cause)) throw cause;
+    throw new AppError('NOT_FOUND', {
+      message: `the file ${file} does not exist`,
+      hint: 'Specify the path of a backup file on this host.',
+      cause,
+    });
+  });
+  if (stats.isFile()) return;
+  throw new AppError('INVALID_INPUT', {
+    message: `${file} is not a regular file`,
+    hint: 'Specify a backup file, for example quorate-20260606T031500Z.db.',
+  });
 };
 
 const isMissing = (error: unknown): boolean =>

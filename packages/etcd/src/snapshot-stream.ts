@@ -122,13 +122,11 @@ async function* readFromFile(
   const end = call.databaseBytes();
   const hasRecentWrites = isUrgent ? async () => false : watchWrites(file);
   const batchBytes = isUrgent ? URGENT_BATCH_BYTES : BATCH_BYTES;
-  // The consumer writes one buffer while the other is filled. Allocating a buffer per batch would cost as much as
-  // reading and hashing it.
-  const buffers = [Buffer.allocUnsafeSlow(batchBytes), Buffer.allocUnsafeSlow(batchBytes)] as const;
+  // Allocating a buffer per batch would cost as much as reading and hashing it.
+  const buffer = Buffer.allocUnsafeSlow(batchBytes);
   try {
-    for (let offset = from, batchIndex = 0; offset < end; batchIndex += 1) {
+    for (let offset = from; offset < end; ) {
       const startedAt = performance.now();
-      const buffer = buffers[batchIndex % 2 === 0 ? 0 : 1];
       const { bytesRead } = await file.read(buffer, 0, Math.min(batchBytes, end - offset), offset);
       if (bytesRead === 0)
         throw new AppError('ETCD_UNAVAILABLE', {

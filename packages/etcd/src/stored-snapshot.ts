@@ -4,14 +4,20 @@
  * cleans up.
  */
 
-import { createHash, type Hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { dirname } from 'node:path';
 import type { SnapshotEncoding } from '@quorate/core/cluster-backups/snapshots/encoding';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { createReadStream, type FileHandle, open, rm, stat } from '@quorate/kit/isolated-fs';
+import { open, readFileBlocks, rm, stat } from '@quorate/kit/isolated-fs';
 import { type Etcdutl, type RestoreTarget, restoreSnapshot } from './etcdutl';
-import { decodeSnapshot, type IdentityLookup, readSnapshotFormat, type SnapshotFormat } from './snapshot-codec';
+import {
+  decodeSnapshot,
+  type IdentityLookup,
+  readSnapshotFormat,
+  requireSnapshotFile,
+  type SnapshotFormat,
+} from './snapshot-codec';
 import { createSnapshotHasher, type SnapshotDigest } from './snapshot-hasher';
 
 export type StoredSnapshot = SnapshotFile & {
@@ -209,9 +215,9 @@ export const estimatePlainBytes = async (file: string, form: SnapshotFormat): Pr
 };
 
 async function* readChunks(file: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-  for await (const chunk of createReadStream(file, { highWaterMark: BLOCK_BYTES })) {
+  for await (const chunk of readFileBlocks(file, BLOCK_BYTES)) {
     signal.throwIfAborted();
-    yield chunk as Buffer;
+    yield chunk;
   }
 }
 
@@ -252,78 +258,16 @@ type SnapshotFile = {
  * @throws AppError `NOT_FOUND`, `INVALID_INPUT`, a file system error, or the signal's reason.
  */
 export const inspectSnapshotFile = async (file: string, signal: AbortSignal): Promise<SnapshotFile> => {
-  const handle = await open(file, 'r').catch((cause: unknown) => {
-    if (isMissing(cause))
-      throw new AppError('NOT_FOUND', {
-        message: `the file ${file} does not exist`,
-        hint: 'Specify the path of a backup file on this host.',
-        cause,
-      });
-    throw cause;
-  });
-  try {
-    const stats = await handle.stat();
-    if (!stats.isFile())
-      throw new AppError('INVALID_INPUT', {
-        message: `${file} is not a regular file`,
-        hint: 'Specify a backup file, for example quorate-20260606T031500Z.db.',
-      });
-    const sizeBytes = stats.size;
-    const contentBytes = Math.max(0, sizeBytes - FOOTER_BYTES);
-    const hash = createHash('sha256');
-    await hashRange(hash, { handle, from: 0, to: contentBytes, signal });
-    const content = hash.copy().digest();
-    const footer = await readFooter(handle, { from: contentBytes, to: sizeBytes });
-    const sha256 = hash.update(footer).digest('hex');
-    return { sizeBytes, sha256, problem: findFooterProblem({ sizeBytes, content, footer }) };
-  } finally {
-    await handle.close();
-  }
+  await requireSnapshotFile(file);
+  const hasher = createSnapshotHasher();
+  for await (const chunk of readChunks(file, signal)) hasher.add(chunk);
+  const { sizeBytes, sha256, hasValidFooter } = hasher.end();
+  return { sizeBytes, sha256, problem: hasValidFooter ? null : describeInvalidFooter(sizeBytes) };
 };
 
-const findFooterProblem = ({
-  sizeBytes,
-  content,
-  footer,
-}: {
-  readonly sizeBytes: number;
-  readonly content: Buffer;
-  readonly footer: Buffer;
-}): string | null => {
+const describeInvalidFooter = (sizeBytes: number): string => {
   if (sizeBytes <= FOOTER_BYTES) return `the file is too small to be an etcd snapshot (${formatBytes(sizeBytes)})`;
-  if (content.equals(footer)) return null;
   if (sizeBytes % PAGE_BYTES === FOOTER_BYTES)
     return 'the file is corrupt: its content does not match the SHA-256 checksum at its end';
   return 'the file does not end with a SHA-256 checksum, so it is either truncated or a copy of a database file instead of an etcd snapshot';
 };
-
-type FileRange = {
-  readonly handle: FileHandle;
-  readonly from: number;
-  readonly to: number;
-  readonly signal: AbortSignal;
-};
-
-const hashRange = async (hash: Hash, { handle, from, to, signal }: FileRange): Promise<void> => {
-  const block = Buffer.allocUnsafe(BLOCK_BYTES);
-  for (let offset = from; offset < to; ) {
-    signal.throwIfAborted();
-    const { bytesRead } = await handle.read(block, 0, Math.min(BLOCK_BYTES, to - offset), offset);
-    // The file was truncated during the read, so the checksum will not match.
-    if (bytesRead === 0) return;
-    hash.update(block.subarray(0, bytesRead));
-    offset += bytesRead;
-  }
-};
-
-const readFooter = async (
-  handle: FileHandle,
-  { from, to }: { readonly from: number; readonly to: number },
-): Promise<Buffer> => {
-  const footer = Buffer.alloc(to - from);
-  const { bytesRead } = await handle.read(footer, 0, footer.length, from);
-  return footer.subarray(0, bytesRead);
-};
-
-const isMissing = (error: unknown): boolean =>
-  error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR');

@@ -15,7 +15,7 @@ import { TUNNEL_PATH, TUNNEL_PROTOCOL } from '@quorate/core/join/wire';
 import { NODE_LINK_PROTOCOL, RELAYED_LINK_HEADER, RELAYED_LINK_PATH } from '@quorate/core/nodes/node-wire';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { VERSION_HEADER } from '@quorate/core/versions/oldest-supported';
-import { receiveCopies } from '@quorate/kit/blocks';
+import { freeBuffer, readBlocks, receiveCopies } from '@quorate/kit/blocks';
 import { type JsonResponse, requestJson, type TlsOptions } from '@quorate/kit/http-json';
 import { sendHttp } from '@quorate/kit/http-send';
 import { getPeerChain } from '@quorate/kit/peer-chain';
@@ -46,6 +46,8 @@ export type ReplicaClient = {
   readonly stream: (file: {
     readonly url: string;
     readonly path: string;
+    /** Yields large blocks, and frees each block when the next one is requested. */
+    readonly inBlocks?: boolean;
     readonly signal: AbortSignal;
   }) => AsyncIterable<Uint8Array>;
   /**
@@ -192,13 +194,15 @@ export const openUpgradedConnection = (
 type StreamFile = Parameters<ReplicaClient['stream']>[0];
 
 async function* streamFrom(
-  { url, path, signal }: StreamFile,
+  { url, path, inBlocks = false, signal }: StreamFile,
   options: TlsOptions & { readonly agent: Agent },
 ): AsyncGenerator<Uint8Array> {
   const idleTimeout = new AbortController();
-  const timer = setTimeout(() => idleTimeout.abort(), IDLE_TIMEOUT_MS);
+  const startTimer = () => setTimeout(() => idleTimeout.abort(), IDLE_TIMEOUT_MS);
+  let timer = startTimer();
+  let response: IncomingMessage | undefined;
   try {
-    const response = await sendGet(new URL(path, url).href, {
+    response = await (inBlocks ? sendBulkGet : sendGet)(new URL(path, url).href, {
       ...options,
       signal: AbortSignal.any([signal, idleTimeout.signal]),
     });
@@ -208,9 +212,11 @@ async function* streamFrom(
         json: await readProblem(response),
         headers: response.headers,
       });
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      timer.refresh();
+    for await (const chunk of inBlocks ? readBlocks(response) : (response as AsyncIterable<Buffer>)) {
+      // The time that a slow consumer needs for a block says nothing about the peer.
+      clearTimeout(timer);
       yield chunk;
+      timer = startTimer();
     }
   } catch (cause) {
     signal.throwIfAborted();
@@ -223,14 +229,28 @@ async function* streamFrom(
     });
   } finally {
     clearTimeout(timer);
+    response?.destroy();
   }
 }
 
-const sendGet = (
-  href: string,
-  options: TlsOptions & { readonly agent: Agent; readonly signal: AbortSignal },
-): Promise<IncomingMessage> =>
-  sendHttp({ url: href, headers: { ...COMMON_HEADERS, accept: 'application/octet-stream' }, options });
+type GetOptions = TlsOptions & { readonly agent: Agent; readonly signal: AbortSignal };
+const GET_HEADERS = { ...COMMON_HEADERS, accept: 'application/octet-stream' };
+
+const sendGet = (url: string, options: GetOptions): Promise<IncomingMessage> =>
+  sendHttp({ url, headers: GET_HEADERS, options });
+
+/** Like `sendGet`, but frees the socket's chunks as soon as they are parsed. The agent must not reuse connections. */
+const sendBulkGet = async (url: string, getOptions: GetOptions): Promise<IncomingMessage> => {
+  let connection: Duplex | undefined;
+  const options = { ...getOptions, onread: receiveCopies((chunk) => connection?.push(chunk) ?? false) };
+  const onSocket = (socket: Duplex): void => {
+    connection = socket;
+  };
+  const response = await sendHttp({ url, headers: GET_HEADERS, options, onSocket });
+  // This listener runs after the HTTP parser, which copies the body.
+  connection?.on('data', freeBuffer);
+  return response;
+};
 
 /** Reads an error response as JSON. Returns undefined if it is not JSON or is too large to be a problem document. */
 const readProblem = async (response: IncomingMessage): Promise<unknown> => {

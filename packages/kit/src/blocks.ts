@@ -90,8 +90,9 @@ export async function* readBlocks(source: Readable, signal?: AbortSignal): Async
 }
 
 /**
- * Writes to a stream of `wire.ts`, and resolves when the stream has copied the block or has closed. The caller can then
- * reuse or free the block. It never rejects, so the caller must watch the stream for errors.
+ * Writes a block, and resolves when the stream has consumed it or has closed. The caller can then reuse or free the
+ * block. This holds for sockets, HTTP messages, zlib and the streams of `wire.ts`, but not for a `PassThrough`, which
+ * passes the same memory on. It never rejects, so the caller must watch the stream for errors.
  */
 export const writeBlock = (target: Writable, block: Uint8Array): Promise<void> =>
   new Promise((resolve) => {

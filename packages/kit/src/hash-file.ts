@@ -1,8 +1,6 @@
 /** Computes SHA-256 checksums, in hexadecimal, with memory that does not depend on the size of the content. */
 import { createHash } from 'node:crypto';
-import { open } from './isolated-fs';
-
-const CHUNK_BYTES = 1024 * 1024;
+import { readFileBlocks } from './isolated-fs';
 
 /** Hashes a stream. Rejects with the signal's reason if the signal aborts. */
 export const hashStream = async (
@@ -19,18 +17,4 @@ export const hashStream = async (
 
 /** Hashes a file, which may be in a storage pool. File system errors are passed through. */
 export const hashFile = (path: string, signal?: AbortSignal): Promise<string> =>
-  hashStream(readIntoOneBuffer(path), signal);
-
-async function* readIntoOneBuffer(path: string): AsyncGenerator<Uint8Array> {
-  const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
-  const file = await open(path, 'r');
-  try {
-    for (;;) {
-      const { bytesRead } = await file.read(buffer, 0, CHUNK_BYTES, null);
-      if (bytesRead === 0) return;
-      yield buffer.subarray(0, bytesRead);
-    }
-  } finally {
-    await file.close();
-  }
-}
+  hashStream(readFileBlocks(path), signal);

@@ -4,6 +4,7 @@
  */
 import http from 'node:http';
 import https from 'node:https';
+import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 
 /** A streamed request body of known length. */
@@ -18,6 +19,8 @@ type SendHttpOptions = {
    * connection. If `socketPath` is set, only the path of the URL is used.
    */
   readonly options: Omit<https.RequestOptions, 'headers'>;
+  /** Called with the request's socket, before it receives any data. */
+  readonly onSocket?: (socket: Socket) => void;
   /** Called when the connection is established. From then on, the server may have received the request. */
   readonly onConnected?: () => void;
 };
@@ -31,6 +34,7 @@ export const sendHttp = ({
   headers,
   body,
   options,
+  onSocket,
   onConnected,
 }: SendHttpOptions): Promise<http.IncomingMessage> =>
   new Promise((resolve, reject) => {
@@ -48,6 +52,7 @@ export const sendHttp = ({
     // Keep listening after the response. A server can reject a request before it has read the body, and the broken pipe
     // that follows must not become an uncaught error.
     request.on('error', reject);
+    if (onSocket) request.once('socket', onSocket);
     if (onConnected)
       request.once('socket', (socket) =>
         request.reusedSocket ? onConnected() : socket.once(isTls ? 'secureConnect' : 'connect', onConnected),

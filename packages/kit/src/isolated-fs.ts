@@ -115,6 +115,25 @@ export const createReadStream = (path: string, options: ReadOptions & { signal?:
   return options.signal === undefined ? stream : addAbortSignal(options.signal, stream);
 };
 
+/**
+ * Reads a whole file into one buffer, block by block. **A block is valid only until the next one is requested.**
+ *
+ * @param blockBytes - The size of the buffer. Each read takes an event loop iteration, which is slow under load.
+ */
+export async function* readFileBlocks(path: string, blockBytes = 2 ** 20): AsyncGenerator<Buffer> {
+  const buffer = Buffer.allocUnsafe(blockBytes);
+  const file = await open(path, 'r');
+  try {
+    for (;;) {
+      const { bytesRead } = await file.read(buffer, 0, blockBytes, null);
+      if (bytesRead === 0) return;
+      yield buffer.subarray(0, bytesRead);
+    }
+  } finally {
+    await file.close();
+  }
+}
+
 /** Yields the names of the entries that change in a directory. Throws an `AbortError` when the signal aborts. */
 export async function* watch(
   dir: string,

@@ -60,6 +60,7 @@ import * as z from 'zod';
 import { createApp, type ServerCertificate } from './http/app';
 import { type FailureCounter, type RateLimits, registerRateLimits } from './http/rate-limits';
 import { requestSignal } from './http/request-signal';
+import { sendBlocks } from './http/send-blocks';
 import { collectRoutes, createTcpServer, type TcpServer } from './http/tcp-server';
 import { addInstallRoutes, type InstallDeps } from './install-routes';
 import type { NodesPort, ReplicaPort } from './ports';
@@ -238,8 +239,7 @@ const addPeerRoutes = (fastify: FastifyInstance, deps: RouteDeps): void => {
   });
   fastify.get('/v1/replica/snapshots/:name', FOR_MEMBERS, async (request, reply) => {
     const { name } = z.object({ name: SnapshotNameSchema }).parse(request.params);
-    const { stream, sizeBytes } = await getReplicaPort(deps).snapshot(name);
-    return reply.type('application/octet-stream').header('content-length', sizeBytes).send(stream);
+    await sendBlocks(reply, await getReplicaPort(deps).snapshot(name), deps.logger);
   });
   fastify.get('/v1/replica/certificates', FOR_MEMBERS, async (_request, reply) => {
     return reply.send(

@@ -1,13 +1,18 @@
 /** Tests the download of etcd snapshots between replicas, with a real replica listener and client and a fake source. */
 import { randomBytes } from 'node:crypto';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { Readable } from 'node:stream';
+import { setTimeout as delay } from 'node:timers/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createReplicaClient, type ReplicaClient } from '@quorate/host/replica-client';
+import { readFileBlocks } from '@quorate/kit/isolated-fs';
 import { silentLogger } from '@quorate/kit/logger';
 import { identifyPeer } from '@quorate/pki/chain';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import type { KeyAndCert } from '@quorate/pki/types';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { TcpServer } from './http/tcp-server';
 import type { ReplicaPort } from './ports';
 import { createReplicaServer } from './replica-server';
@@ -83,6 +88,37 @@ describe('snapshot download between replicas', () => {
     const client = clientAs(await pki.leaf());
     expect((await read(client)).equals(content)).toBe(true);
     expect((await read(client)).equals(content)).toBe(true);
+  });
+
+  it('gives a slow consumer the right bytes, although both sides reuse their memory', async ({ signal }) => {
+    const dir = await mkdtemp(join(tmpdir(), 'quorate-peer-'));
+    onTestFinished(() => rm(dir, { recursive: true }));
+    // This is more than the buffers of both sockets hold, so the sender has to wait.
+    const large = randomBytes(24 * 2 ** 20);
+    await writeFile(join(dir, NAME), large);
+    snapshot = async () => ({ stream: readFileBlocks(join(dir, NAME)), sizeBytes: large.length });
+    const client = clientAs(await pki.leaf());
+    const copies: Buffer[] = [];
+    for await (const block of client.stream({ url, path: `/v1/replica/snapshots/${NAME}`, inBlocks: true, signal })) {
+      await delay(5);
+      copies.push(Buffer.from(block));
+    }
+    expect(Buffer.concat(copies).equals(large)).toBe(true);
+  });
+
+  it('closes the source if the receiver stops reading', async ({ signal }) => {
+    let isClosed = false;
+    const endless = async function* () {
+      try {
+        for (;;) yield content;
+      } finally {
+        isClosed = true;
+      }
+    };
+    snapshot = async () => ({ stream: endless(), sizeBytes: 2 ** 40 });
+    const client = clientAs(await pki.leaf());
+    for await (const _ of client.stream({ url, path: `/v1/replica/snapshots/${NAME}`, inBlocks: true, signal })) break;
+    await expect.poll(() => isClosed).toBe(true);
   });
 
   it('requires a replica certificate of the same generation and a valid snapshot name', async () => {

@@ -155,7 +155,9 @@ const startReplicationLoop = (context: SnapshotContext, options: CatalogLoopOpti
 export const fetchFromReplica =
   (context: SnapshotContext) =>
   (from: string, name: string, signal: AbortSignal): AsyncIterable<Uint8Array> =>
-    context.client().stream({ url: requireReplicaUrl(context, from), path: `/v1/replica/snapshots/${name}`, signal });
+    context
+      .client()
+      .stream({ url: requireReplicaUrl(context, from), path: `/v1/replica/snapshots/${name}`, inBlocks: true, signal });
 
 /** Returns a replica's URL, or throws `DAEMON_UNREACHABLE` if the URL is unknown. */
 const requireReplicaUrl = ({ observer }: SnapshotContext, name: string): string => {

@@ -8,7 +8,7 @@ import { isCreatedByCluster } from '@quorate/core/cluster-backups/snapshots/prot
 import { manifestFileName, verificationFileName } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { createReadStream, rm, stat } from '@quorate/kit/isolated-fs';
+import { readFileBlocks, rm, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import type { DeletedFiles } from './deleted-files';
 import {
@@ -57,7 +57,7 @@ type FileMove = { readonly from: string; readonly to: string; readonly name: str
 
 /** Copies one snapshot with its metadata. Returns false if the target directory already has a file with that name. */
 export const copySnapshot = async ({ from, to, name, temporary }: FileMove): Promise<boolean> => {
-  const content = createReadStream(join(from, name));
+  const content = readFileBlocks(join(from, name));
   let ownsTemporary = true;
   try {
     await writeSnapshotFile(temporary, content, async () => undefined).catch((error: unknown) => {
@@ -73,7 +73,6 @@ export const copySnapshot = async ({ from, to, name, temporary }: FileMove): Pro
     }
     return await commitSnapshotFile(temporary, { dir: to, name });
   } finally {
-    content.destroy();
     if (ownsTemporary) await rm(temporary, { force: true });
   }
 };

@@ -31,7 +31,7 @@ export type PullDeps = MountGuard & {
   readonly store: Pick<BackupsStore, 'find' | 'deletions' | 'change'>;
   /** Returns all snapshots in the catalog, newest first. */
   readonly snapshots: (signal: AbortSignal) => Promise<readonly Snapshot[]>;
-  /** Streams a snapshot file from the given location. */
+  /** Streams a snapshot file from the given location. A chunk is valid only until the next one is requested. */
   readonly fetch: (from: string, name: string, signal: AbortSignal) => AsyncIterable<Uint8Array>;
   /** Enqueues the verification of this replica's copy. */
   readonly verify: (name: string, signal: AbortSignal) => Promise<unknown>;

@@ -11,7 +11,7 @@ import { isOffSite } from '@quorate/core/cluster-backups/snapshots/off-site-loca
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import type { StoredSnapshot } from '@quorate/etcd/stored-snapshot';
-import { createReadStream, rm } from '@quorate/kit/isolated-fs';
+import { createReadStream, readFileBlocks, rm } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 import type { ByteRange, TransferTickets } from '@quorate/kit/transfer-tickets';
 import { type BackupReplica, offSiteOnlyError } from './choose-replica';
@@ -35,7 +35,7 @@ type TransferDeps = MountGuard & {
   readonly dir: string;
   readonly replica: string;
   readonly replicas: () => readonly Pick<BackupReplica, 'name' | 'isReachable'>[];
-  /** Streams a snapshot file from another replica. */
+  /** Streams a snapshot file from another replica. A chunk is valid only until the next one is requested. */
   readonly fetch: (from: string, name: string, signal: AbortSignal) => AsyncIterable<Uint8Array>;
   /** Reads and checks an uploaded file, decoding it if necessary. */
   readonly inspect: (file: string, signal: AbortSignal) => Promise<StoredSnapshot>;
@@ -92,15 +92,15 @@ export const createTransfers = (deps: TransferDeps) => ({
 });
 
 /**
- * Opens a local snapshot for another replica to copy.
+ * Opens a local snapshot for another replica to copy. A block is valid only until the next one is requested.
  * @throws AppError `NOT_FOUND` if there is no local copy.
  */
 export const openForPeer = async (
   dir: string,
   name: string,
-): Promise<{ readonly stream: Readable; readonly sizeBytes: number }> => {
+): Promise<{ readonly stream: AsyncIterable<Uint8Array>; readonly sizeBytes: number }> => {
   const file = await readSnapshot(dir, name);
-  if (file !== null) return { stream: openLocalFile(dir, file, null), sizeBytes: file.sizeBytes };
+  if (file !== null) return { stream: readFileBlocks(join(dir, name)), sizeBytes: file.sizeBytes };
   throw new AppError('NOT_FOUND', { message: `this host has no copy of backup ${name}`, data: { name } });
 };
 
@@ -151,13 +151,14 @@ const findSource = async (
   });
 };
 
+/** Yields copies, because the response still holds a chunk when the next one is requested. */
 async function* sliceStream(content: AsyncIterable<Uint8Array>, range: ByteRange | null): AsyncGenerator<Uint8Array> {
   const { first, last } = range ?? { first: 0, last: Number.MAX_SAFE_INTEGER };
   let offset = 0;
   for await (const chunk of content) {
     const part = chunk.subarray(Math.max(0, first - offset), Math.max(0, last + 1 - offset));
     offset += chunk.length;
-    if (part.length > 0) yield part;
+    if (part.length > 0) yield Buffer.from(part);
     if (offset > last) return;
   }
 }

@@ -8,7 +8,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { deriveSnapshotKey } from '@quorate/pki/snapshot-keys';
 import { beforeEach, expect, it } from 'vitest';
 import { TEST_KEY } from './testing/snapshot-helpers';
-import { writeSnapshotFromEtcd } from './write-snapshot';
+import { writeSnapshotFile, writeSnapshotFromEtcd } from './write-snapshot';
 
 let dir: string;
 beforeEach(async () => {
@@ -44,6 +44,20 @@ const write = async (content: Buffer, isEncrypted = false) => {
   });
   return { stored, bytes: await readFile(temporary) };
 };
+
+it('has copied a large chunk when it requests the next one', async () => {
+  const database = Buffer.concat([Buffer.alloc(512), randomBytes(8 * 2 ** 20)]);
+  const content = Buffer.concat([database, createHash('sha256').update(database).digest()]);
+  const overwriteAfterUse = async function* () {
+    const buffer = Buffer.alloc(2 * 2 ** 20);
+    for (let offset = 0; offset < content.length; offset += buffer.length) {
+      yield buffer.subarray(0, content.copy(buffer, 0, offset));
+      buffer.fill(0);
+    }
+  };
+  await writeSnapshotFile(join(dir, 'copy'), overwriteAfterUse(), async () => undefined);
+  expect((await readFile(join(dir, 'copy'))).equals(content)).toBe(true);
+});
 
 it('stores an incompressible snapshot as a plain file even if gzip is requested', async () => {
   const content = randomBytes(1_500_000);

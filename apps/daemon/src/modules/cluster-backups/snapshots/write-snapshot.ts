@@ -222,35 +222,26 @@ async function* tap<T extends Uint8Array>(
 /**
  * Combines chunks into larger batches, because hashing and writing thousands of small chunks takes twice as long.
  *
- * Small chunks are copied into two alternating buffers, so a batch stays valid until the batch after the next one is
- * requested. `pace` is awaited for each chunk instead of each batch, so that the sender is never paused for long.
+ * Every chunk is copied before the next one is requested, so the source may reuse its memory. Two buffers alternate, so
+ * a batch stays valid until the batch after the next one is requested. `pace` is awaited for each chunk instead of each
+ * batch, so that the sender is never paused for long.
  */
 async function* inBatches(stream: AsyncIterable<Uint8Array>, pace?: Pace): AsyncGenerator<Buffer> {
   let current = Buffer.allocUnsafeSlow(BATCH_BYTES);
   let spare = Buffer.allocUnsafeSlow(BATCH_BYTES);
-  const swapBuffers = (): void => {
-    const filled = current;
-    current = spare;
-    spare = filled;
-  };
   let bytes = 0;
   for await (const chunk of stream) {
     await pace?.(chunk.length);
-    if (chunk.length >= BATCH_BYTES) {
-      if (bytes > 0) yield current.subarray(0, bytes);
-      if (bytes > 0) swapBuffers();
-      bytes = 0;
-      yield Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
-      continue;
-    }
     for (let offset = 0; offset < chunk.length; ) {
       const part = chunk.subarray(offset, offset + BATCH_BYTES - bytes);
       current.set(part, bytes);
       bytes += part.length;
       offset += part.length;
       if (bytes < BATCH_BYTES) continue;
-      yield current;
-      swapBuffers();
+      const filled = current;
+      yield filled;
+      current = spare;
+      spare = filled;
       bytes = 0;
     }
   }
