@@ -14,6 +14,7 @@ import { gracefulShutdownBenchmark } from './graceful-shutdown';
 import { guestDiskBenchmark } from './guest-disk';
 import { partitionBenchmark } from './heal-after-partition';
 import { leaderCheckBenchmark } from './health-checks';
+import { IDLE_HOST_BENCHMARKS } from './idle-host';
 import { imagesBenchmark } from './images';
 import { inputLatencyBenchmark } from './input-latency';
 import { joinBenchmark } from './join-time';
@@ -26,7 +27,6 @@ import { pageLoadBenchmark, scriptSizeBenchmark } from './page-load';
 import { peersBenchmark } from './peers';
 import { readyBenchmark } from './ready-after-start';
 import { STORAGE_BENCHMARKS } from './replicated-storage';
-import { memoryBenchmark } from './resident-memory';
 import { npmStartBenchmark, setupBenchmark } from './setup-time';
 import { openBackupBenchmark, restoreBenchmark, snapshotsBenchmark } from './snapshot-benchmarks';
 import { startupCpuBenchmark } from './startup-cpu';
@@ -47,7 +47,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   failoverByBuildBenchmark,
   gracefulShutdownBenchmark,
   callsBenchmark,
-  memoryBenchmark,
+  ...IDLE_HOST_BENCHMARKS,
   readyBenchmark,
   partitionBenchmark,
   virtualIpBenchmark,

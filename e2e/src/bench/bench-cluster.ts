@@ -22,6 +22,7 @@ export const withBenchCluster = async <T>(
     readonly count?: number;
     readonly founders?: number;
     readonly isolated?: boolean;
+    readonly overlay?: boolean;
     readonly config?: ClusterOptions['config'];
   },
   measure: (cluster: Cluster) => Promise<T>,

@@ -82,7 +82,9 @@ export const createCluster = async (options: ClusterOptions): Promise<Cluster> =
     { length: founders },
     (_, index) => `${replicaName(index)}=${formatPeerUrl(getReplicaAddress(options, index))}`,
   ).join(',');
-  const networks = options.overlay ? await startNodeNetworks(path.join(options.dir, 'networks')) : null;
+  const networks = options.overlay
+    ? await startNodeNetworks(path.join(options.dir, 'networks'), options.binaries)
+    : null;
   const hosts = await Promise.all(
     Array.from({ length: options.count }, (_, index) =>
       networks?.addHost({ name: replicaName(index), forwardAddress: getReplicaAddress(options, index).clientHost }),

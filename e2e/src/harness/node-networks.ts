@@ -7,9 +7,9 @@ import { getServers } from 'node:dns';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import path from 'node:path';
+import { LOCAL_BINARIES } from './binaries';
 import { lastLines } from './log-lines';
 import { getUserNamespaceOptions, HOST_NAMESPACES, hasNetworkProgram, networkEnv } from './overlay-requirements';
-import { executable } from './paths';
 import { relayBoundPorts, startRelay } from './port-relays';
 import { type Child, createProcessGroup, type ProcessGroup, sendSignal } from './processes';
 import { expectSuccess, runCommand } from './run-command';
@@ -54,7 +54,7 @@ sleep infinity & wait`;
  *
  * @param dir - The directory for the state and the logs of the network services.
  */
-export const startNodeNetworks = async (dir: string) => {
+export const startNodeNetworks = async (dir: string, { executable } = LOCAL_BINARIES) => {
   const closing = new AbortController();
   const sandbox = { group: createProcessGroup(), dir, signal: closing.signal };
   const unshare = ['unshare', ...getUserNamespaceOptions(), '--net'];
@@ -70,6 +70,7 @@ export const startNodeNetworks = async (dir: string) => {
       const host = await startHost({ ...sandbox, dir: path.join(dir, spec.name) }, router, {
         ...spec,
         number: hostCount,
+        quorated: executable('quorated'),
       });
       hosts.set(spec.name, host);
       return host;
@@ -113,7 +114,11 @@ const createNamespace = async (sandbox: Sandbox, command: readonly string[]): Pr
   return { pid: holder.pid, enter, run: (script) => runScript(enter, script) };
 };
 
-const startHost = async (sandbox: Sandbox, router: Namespace, spec: HostSpec & { readonly number: number }) => {
+const startHost = async (
+  sandbox: Sandbox,
+  router: Namespace,
+  spec: HostSpec & { readonly number: number; readonly quorated: string },
+) => {
   const { dir, group, signal } = sandbox;
   const address = `${LAN_PREFIX}.${spec.number}`;
   const runDir = path.join(dir, 'run');
@@ -145,7 +150,7 @@ const startHost = async (sandbox: Sandbox, router: Namespace, spec: HostSpec & {
   const args = ['network-service', '--state-dir', path.join(dir, 'state'), '--run-dir', runDir];
   const startService = async (): Promise<Child> => {
     rmSync(socketPath, { force: true });
-    const child = start(sandbox, 'service', [...enterAll, process.execPath, executable('quorated'), ...args]);
+    const child = start(sandbox, 'service', [...enterAll, process.execPath, spec.quorated, ...args]);
     await waitUntilStarted(child, `the network service of ${spec.name}`, () => existsSync(socketPath));
     return child;
   };
@@ -165,6 +170,8 @@ const startHost = async (sandbox: Sandbox, router: Namespace, spec: HostSpec & {
       QUORATE_NODE__NETWORK__ALLOW_FALLBACK: 'true',
     },
     output: () => service.output(),
+    /** Returns the PID of the process that has started the service. */
+    pid: () => service.pid,
     /** Kills only the service. Its namespaces and programs keep running. */
     killService: async (): Promise<void> => {
       sendSignal(-service.pid, 'SIGKILL');

@@ -1,7 +1,7 @@
 // Inspects processes through /proc, and falls back to `ps` and `pgrep` on systems without /proc.
 
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 
 /** Returns the PIDs of the direct children whose command is `name`, except for those that only run `--version`. */
 export const findChildrenByName = (parent: number, name: string): readonly number[] =>
@@ -72,6 +72,17 @@ export const residentBytes = (pid: number): number | null => {
   if (fromProc !== null) return fromProc;
   const kilobytes = run('ps', ['-o', 'rss=', '-p', String(pid)]).trim();
   return /^\d+$/.test(kilobytes) ? Number(kilobytes) * 1024 : null;
+};
+
+/** Returns the anonymous memory of all Node.js processes in a process tree, in bytes. Requires Linux. */
+export const nodeAnonymousBytes = (pid: number): number => {
+  const children = listChildPids(pid).reduce((sum, child) => sum + nodeAnonymousBytes(child), 0);
+  try {
+    if (readlinkSync(`/proc/${pid}/exe`) !== process.execPath) return children;
+    return children + 1024 * Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? 0);
+  } catch {
+    return children;
+  }
 };
 
 const readRssFromProc = (pid: number): number | null => {
