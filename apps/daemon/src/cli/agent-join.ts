@@ -22,7 +22,7 @@ import { removeReplicaFile } from '../main/replica-agent';
 import { enableNetworkService } from './install-network';
 import { withInterruptSignal } from './interrupt';
 import { prepareNewHost, shouldRunVms } from './node-enable';
-import { type ConfigOptions } from './options';
+import type { ConfigOptions } from './options';
 
 export type JoinOptions = { readonly name?: string; readonly foreground?: boolean };
 

@@ -1,5 +1,5 @@
 import { getAgentDir } from '@quorate/agent/agent-dir';
-import { type AgentStatus } from '@quorate/agent/agent-status';
+import type { AgentStatus } from '@quorate/agent/agent-status';
 import { requestEvacuation } from '@quorate/agent/evacuation';
 import { readNodeIdentity } from '@quorate/agent/node-membership';
 import type { Config } from '@quorate/core/config/schema';
