@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { securityGroupKind } from '@quorate/core/api/security-groups';
 import { getEnforcementWarning } from '@quorate/core/networks/enforcement';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { limitWithCgroup, limitWithSignals } from '../harness/cpu-limit';
 import { treeCpuMs } from '../harness/cpu-time';
 import { toNewVm } from '../harness/vm-requests';
@@ -20,6 +21,8 @@ const NODE_LIST_ROUNDS = { warmUp: 5, measured: 30 };
 const CREATE_ROUNDS = { warmUp: 5, measured: 25 };
 /** The number of VMs that `measureFleet` creates. */
 export const CREATED_VMS = CREATE_ROUNDS.warmUp + CREATE_ROUNDS.measured + CONCURRENT_CREATIONS;
+/** Every periodic task of a replica with many VMs runs within this time, except for the metrics history. */
+const IDLE_MS = 10_000;
 const TIMEOUT_MS = 90_000;
 
 const sum = <T>(items: readonly T[], getValue: (item: T) => number): number =>
@@ -53,17 +56,17 @@ export const measureCpu = async (fleet: Fleet, work: () => Promise<unknown>) => 
 const measureIdle = async (fleet: Fleet) => {
   const countRequests = () => sum(fleet.nodes, ({ counters }) => counters.leaseRequests);
   const requestsBefore = countRequests();
-  const { cpuMs, wallMs } = await measureCpu(fleet, () => sleep(RENEWAL_SECONDS * 1_000));
+  const { cpuMs, wallMs } = await measureCpu(fleet, () => sleep(IDLE_MS));
   const renewalsPerSecond = ((countRequests() - requestsBefore) * 1_000) / wallMs;
   return { cpuShare: cpuMs / wallMs, renewalsPerSecond, nodes: fleet.nodes.length };
 };
 
-/** Creates a VM and waits until its node runs it. */
-const createVm = async ({ api, nodes }: Fleet, name: string): Promise<void> => {
+/** Creates a VM, waits until its node runs it, and returns its spec. */
+const createVm = async ({ api, nodes }: Fleet, name: string): Promise<VmSpec> => {
   const task = (await api('POST', '/v1/vms', toNewVm(name, { memory: VM_MEMORY }))) as { node: string };
   const node = nodes.find((candidate) => candidate.name === task.node);
-  const isRunning = () => node?.listRunning().some((spec) => spec.name === name);
-  await waitFor(isRunning, { description: `VM ${name} to start`, timeoutMs: TIMEOUT_MS, everyMs: 10 });
+  const findRunning = () => node?.listRunning().find((spec) => spec.name === name);
+  return waitFor(findRunning, { description: `VM ${name} to start`, timeoutMs: TIMEOUT_MS, everyMs: 10 });
 };
 
 const measureConcurrentCreations = async (fleet: Fleet) => {
@@ -75,22 +78,27 @@ const measureConcurrentCreations = async (fleet: Fleet) => {
   return {
     seconds: (performance.now() - startedAtMs) / 1_000,
     errors,
+    lastVm: results.findLast((result) => result.status === 'fulfilled')?.value,
     nodesOverCapacity: fleet.nodes.filter((node) => node.listRunning().length > fleet.vmCapacity).length,
   };
 };
 
-/** Restarts the first replica. A node is in sync once the replica has fetched its VMs and its lease is renewed. */
-const measureRestart = async ({ cluster, nodes }: Fleet): Promise<number | null> => {
+/**
+ * Restarts the first replica, and counts from the stop signal. A node is in sync once the replica has compared its VMs,
+ * and the node knows `latestVm`.
+ */
+const measureRestart = async ({ cluster, nodes }: Fleet, latestVm: VmSpec | undefined) => {
   const replica = cluster.replica(0);
   const startedAtMs = performance.now();
   await replica.stop();
   const stoppedAtMs = performance.now();
   replica.start();
-  return secondsUntil(startedAtMs, () =>
-    nodes.every(({ counters: { specsReadAtMs, statusReadAtMs, leaseRenewedAtMs } }) =>
-      [specsReadAtMs, statusReadAtMs, leaseRenewedAtMs].every((atMs) => atMs > stoppedAtMs),
-    ),
+  const leasesSeconds = await secondsUntil(startedAtMs, () =>
+    nodes.every(({ counters }) => counters.leaseRenewedAtMs > stoppedAtMs),
   );
+  const isInSync = ({ counters, knowsVm }: SimulatedNode): boolean =>
+    Math.min(counters.specsReadAtMs, counters.statusReadAtMs) > stoppedAtMs && (!latestVm || knowsVm(latestVm));
+  return { leasesSeconds, syncSeconds: await secondsUntil(startedAtMs, () => nodes.every(isInSync)) };
 };
 
 /** Powers off the last node just after it has renewed its lease, which is the worst case for the failover time. */
@@ -144,11 +152,16 @@ export const measureFleet = async (wholeFleet: Fleet) => {
   const listCpuMs = await step('VMs listed', () => measureCall(LIST_ROUNDS, listVms));
   const listNodes = () => fleet.api('GET', '/v1/nodes');
   const nodeListCpuMs = await step('nodes listed', () => measureCall(NODE_LIST_ROUNDS, listNodes));
-  const create = (round: number) => createVm(fleet, `single-${round}`);
+  const create = async (round: number): Promise<void> => {
+    const spec = await createVm(fleet, `single-${round}`);
+    // A replica announces new VMs to the other nodes in batches, and the last batch belongs to the cost too.
+    if ([CREATE_ROUNDS.warmUp, CREATE_ROUNDS.warmUp + CREATE_ROUNDS.measured].includes(round + 1))
+      await secondsUntil(0, () => fleet.nodes.every((node) => node.knowsVm(spec)));
+  };
   const createCpuMs = await step('VMs created one by one', () => measureCall(CREATE_ROUNDS, create));
   const creations = await step('VMs created concurrently', () => measureConcurrentCreations(fleet));
   const memoryBeforeRestartMib = readPeakMemoryMib(fleet);
-  const restartSeconds = await step('replica restarted', () => measureRestart(fleet));
+  const restart = await step('replica restarted', () => measureRestart(fleet, creations.lastVm));
   const memoryMib = Math.max(memoryBeforeRestartMib, readPeakMemoryMib(fleet));
   const stoppedVms = countSelfFenced(fleet);
   return {
@@ -157,7 +170,7 @@ export const measureFleet = async (wholeFleet: Fleet) => {
     nodeListCpuMs,
     createCpuMs,
     creations,
-    restartSeconds,
+    restart,
     failover,
     memoryMib,
     stoppedVms,

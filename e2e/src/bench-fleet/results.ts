@@ -24,15 +24,23 @@ const cpuRow = (label: string, getValue: (fleet: MeasuredFleet) => number): Row 
   getValue,
 });
 /** A ratio that is not positive means that the idle load has hidden the measured CPU time. */
-const AT_MOST_TWICE: Row['target'] = { text: 'at most 2 ×', isMet: (_, ratio) => ratio > 0 && ratio <= 2 };
+const atMostTimes = (limit: number): NonNullable<Row['target']> => ({
+  text: `at most ${limit} ×`,
+  isMet: (_, ratio) => ratio > 0 && ratio <= limit,
+});
 
 const ROWS: readonly Row[] = [
-  { ...cpuRow(`listing a page of ${PAGE_SIZE} VMs`, ({ listCpuMs }) => listCpuMs), target: AT_MOST_TWICE },
-  { ...cpuRow('creating a VM', ({ createCpuMs }) => createCpuMs), target: AT_MOST_TWICE },
+  { ...cpuRow(`listing a page of ${PAGE_SIZE} VMs`, ({ listCpuMs }) => listCpuMs), target: atMostTimes(2) },
+  { ...cpuRow('creating a VM', ({ createCpuMs }) => createCpuMs), target: atMostTimes(1.5) },
+  {
+    label: 'Replica restart until every lease is renewed',
+    format: ({ restart }) => formatSeconds(restart.leasesSeconds),
+    target: { text: 'at most 10.4 s', isMet: ({ restart }) => isWithin(restart.leasesSeconds, 10.4) },
+  },
   {
     label: 'Replica restart until all nodes are in sync',
-    format: ({ restartSeconds }) => formatSeconds(restartSeconds),
-    target: { text: 'at most 30 s', isMet: ({ restartSeconds }) => isWithin(restartSeconds, 30) },
+    format: ({ restart }) => formatSeconds(restart.syncSeconds),
+    target: { text: 'at most 30 s', isMet: ({ restart }) => isWithin(restart.syncSeconds, 30) },
   },
   {
     label: 'A changed security group is enforced on all nodes',

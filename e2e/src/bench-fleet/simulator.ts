@@ -23,6 +23,8 @@ export type SimulatedNode = {
     readonly statusReadAtMs: number;
   };
   readonly listRunning: () => readonly VmSpec[];
+  /** Returns true if the node has received the network entry of the VM's first NIC. */
+  readonly knowsVm: (spec: VmSpec) => boolean;
   /** Adds VMs in the state `starting`. Call the returned function to start them once their records exist. */
   readonly prepareVms: (specs: readonly VmSpec[]) => () => Promise<unknown>;
   /** Stops the node without releasing its leases. */

@@ -8,6 +8,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { AgentRequest, NodeCall, NodeStream, Progress } from '@quorate/core/nodes/link';
 import { claimRequests } from '@quorate/core/vms/claims';
 import { fencingSyncRequest } from '@quorate/core/vms/ha-suspension';
+import { type Clock, systemClock } from '@quorate/kit/clock';
 import { openWire, parseMessage, type Wire } from '@quorate/kit/wire';
 import * as z from 'zod';
 
@@ -44,7 +45,14 @@ export type NodeLinks = {
   readonly statusTimeoutMs: (node: string, aliveMs?: number) => number;
   /** Registers a listener that is called whenever an agent connects to this replica. */
   readonly onConnected: (listener: (node: string) => void) => void;
+  /**
+   * Waits while many live nodes have yet to connect, as after a restart, but for at most 10 seconds. Work that follows
+   * a connection awaits this first, so that the other agents can connect and renew their HA leases.
+   */
+  readonly untilSettled: () => Promise<void>;
 };
+
+type LinksContext = { readonly signal: AbortSignal; readonly clock?: Pick<Clock, 'monotonic' | 'sleep'> };
 
 type CallOptions = {
   /** Aborting this signal also cancels the work on the node. */
@@ -72,6 +80,9 @@ const MAX_EXPLAINED_VALUES = 10_000;
  * for the calls that start and stop VMs.
  */
 const MAX_STREAMS_PER_LINK = 768;
+
+/** Fewer nodes connect quickly even while the replica is busy. */
+const BURST = { minNodes: 16, pollMs: 250, maxWaitMs: 10_000 };
 
 const STATUS_TIMEOUT_MS = { alive: 5_000, silent: 1_000 };
 
@@ -101,11 +112,12 @@ type RequestHandler = (
  *
  * @returns `links`, which the replica's services use, and `attach`, which adds a connection whose peer has
  *   authenticated as `node`. `attach` calls `checkAccess` before each request, and rejects the request with the error
- *   that it returns.
+ *   that it returns. `isAlive` and `listNodes` describe the cluster's nodes, whether they are connected or not.
  */
 export const createLinks = (
-  context: { readonly signal: AbortSignal },
+  context: LinksContext,
   isAlive: (node: string) => boolean = () => true,
+  listNodes: () => Iterable<string> = () => [],
 ) => {
   const wires = new Map<string, readonly Wire[]>();
   const streamCounts = new WeakMap<Wire, number>();
@@ -150,7 +162,10 @@ export const createLinks = (
     connectedNodes: () => [...wires.keys()],
     statusTimeoutMs: (node, aliveMs = STATUS_TIMEOUT_MS.alive) => (isAlive(node) ? aliveMs : STATUS_TIMEOUT_MS.silent),
     onConnected: (listener) => void listeners.push(listener),
+    untilSettled: () => untilSettled(),
   };
+  const countAwaited = () => [...listNodes()].filter((node) => isAlive(node) && !wires.has(node)).length;
+  const untilSettled = trackBursts(context, links, countAwaited);
 
   const attach = (node: string, socket: Duplex, checkAccess: () => AppError | null = () => null): Wire => {
     const wire = openWire(socket, {
@@ -180,6 +195,26 @@ export const createLinks = (
     return wire;
   };
   return { links, attach };
+};
+
+/** Returns the function `untilSettled`. All callers share one wait, which only a connection starts. */
+const trackBursts = (
+  { clock = systemClock, signal }: LinksContext,
+  links: Pick<NodeLinks, 'onConnected'>,
+  countAwaited: () => number,
+) => {
+  let settled: Promise<void> | undefined;
+  const isBurst = (): boolean => countAwaited() >= BURST.minNodes;
+  const wait = async (): Promise<void> => {
+    const untilMs = clock.monotonic() + BURST.maxWaitMs;
+    do await clock.sleep(BURST.pollMs, signal).catch(() => undefined);
+    while (isBurst() && clock.monotonic() < untilMs && !signal.aborted);
+    settled = undefined;
+  };
+  links.onConnected(() => {
+    if (settled === undefined && isBurst()) settled = wait();
+  });
+  return async (): Promise<void> => settled;
 };
 
 /**

@@ -12,7 +12,7 @@ import { openStateCopies } from '@quorate/network/state/copies';
 import type { AgentContext } from '../context';
 
 type StateContext = Pick<AgentContext, 'callReplica' | 'handle' | 'logger' | 'signal'>;
-export type Enforcement = Omit<StateResponse, 'isBaseKnown'>;
+export type Enforcement = Omit<StateResponse, 'isBaseKnown' | 'missingBuckets'>;
 type StateOptions = {
   readonly dir: string;
   /** Applies the current state of a network, and waits briefly for the result. It must not throw. */
@@ -29,6 +29,8 @@ export const openClusterState = async (context: StateContext, { dir, enforce }: 
   const getEntries = (network: string) => copies.all.get(network)?.entries;
 
   context.handle(networkCalls.state, async (update) => {
+    if (update.buckets !== undefined)
+      return { isBaseKnown: true, isEnforced: false, missingBuckets: copies.open(update.network).keepBuckets(update) };
     const isBaseKnown = copies.open(update.network).receive(update);
     if (!isBaseKnown || !update.isLast) return { isBaseKnown, isEnforced: false };
     const [enforcement] = await Promise.all([enforce(update.network), copies.open(update.network).save()]);

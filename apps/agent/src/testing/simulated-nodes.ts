@@ -10,17 +10,29 @@ import { MINUTE_MS } from '@quorate/core/history/grid';
 import { historyCalls } from '@quorate/core/history/wire';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { networkCalls } from '@quorate/core/networks/network-calls';
+import { getEntryKey } from '@quorate/core/networks/network-state';
 import type { NodeFacts } from '@quorate/core/nodes/node';
 import { NODE_JOIN_PATH, NodeCertificateSchema, nodeCalls, nodeRequests } from '@quorate/core/nodes/node-wire';
 import { X86_CAPABILITIES } from '@quorate/core/placement/testing/placement-cluster';
 import { poolCalls, poolStreams, volumeCalls } from '@quorate/core/storage/pool-calls';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { seedCalls } from '@quorate/core/vms/seed-calls';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { createReplicaClient } from '@quorate/host/replica-client';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
 import { addSample, createSummary } from '@quorate/kit/metric-summary';
+import {
+  createSnapshot,
+  EMPTY_SNAPSHOT,
+  findDifferingBuckets,
+  findEntry,
+  listEntries,
+  type Page,
+  type Snapshot,
+  updateSnapshot,
+} from '@quorate/network/state/snapshot';
 import { createCsr } from '@quorate/pki/csr';
 import { generateKey } from '@quorate/pki/keys';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
@@ -37,6 +49,8 @@ type NodeOptions = {
 };
 /** The probe files in the directory that all simulated nodes share: the nodes' indexes by probe ID. */
 type ProbeFiles = Map<string, readonly number[]>;
+/** What all nodes share. `snapshots` has the states of networks by their digest. */
+type Shared = { readonly probeFiles: ProbeFiles; readonly snapshots: Map<string, Snapshot> };
 
 const FREE_DISK_BYTES = 2 ** 46;
 const DEFAULT_HEARTBEAT_MS = 5_000;
@@ -49,7 +63,7 @@ export const createSimulator = async (invitationText: string, signal: AbortSigna
   const { caCertPem } = await fetchPinnedCa({ host: hostname, port: Number(port), fingerprint: caFingerprint, signal });
   const client = createReplicaClient(pinnedTlsOptions(caCertPem));
   signal.addEventListener('abort', () => client.close());
-  const probeFiles: ProbeFiles = new Map();
+  const shared: Shared = { probeFiles: new Map(), snapshots: new Map() };
 
   return async ({ name, dir, address, memoryBytes }: NodeOptions) => {
     const facts: NodeFacts = {
@@ -72,19 +86,18 @@ export const createSimulator = async (invitationText: string, signal: AbortSigna
       acceptGeneration: async () => undefined,
       onClusterInfo: async () => undefined,
     };
-    return { name, ...startNode({ dir, facts, membership, probeFiles, urls }, signal) };
+    return { name, ...startNode({ dir, facts, membership, urls, ...shared }, signal) };
   };
 };
 
-type JoinedNode = {
+type JoinedNode = Shared & {
   readonly dir: string;
   readonly facts: NodeFacts;
   readonly membership: Membership;
-  readonly probeFiles: ProbeFiles;
   readonly urls: readonly string[];
 };
 
-const startNode = ({ dir, facts, membership, probeFiles, urls }: JoinedNode, parentSignal: AbortSignal) => {
+const startNode = ({ dir, facts, membership, probeFiles, snapshots, urls }: JoinedNode, parentSignal: AbortSignal) => {
   const power = new AbortController();
   const signal = AbortSignal.any([parentSignal, power.signal]);
   const counters = { leaseRequests: 0, leaseRenewedAtMs: 0, selfFencedVms: 0, specsReadAtMs: 0, statusReadAtMs: 0 };
@@ -98,6 +111,7 @@ const startNode = ({ dir, facts, membership, probeFiles, urls }: JoinedNode, par
     return response;
   };
   handleHostCalls({ handle, serve }, facts, probeFiles);
+  const knowsVm = handleNetworks(handle, snapshots);
   const vms = startSimulatedVms({ callReplica, clock, dir, handle, logger, signal }, counters);
   handleHistory(handle, vms.listRunning);
   let everyMs = DEFAULT_HEARTBEAT_MS;
@@ -114,7 +128,7 @@ const startNode = ({ dir, facts, membership, probeFiles, urls }: JoinedNode, par
     },
   });
   dialer.dial(urls);
-  return { ...vms, counters, powerOff: (): void => power.abort() };
+  return { ...vms, counters, knowsVm, powerOff: (): void => power.abort() };
 };
 
 /** Answers the calls about the host, its pools and its networks. Every pool is shared, and every write succeeds. */
@@ -125,7 +139,6 @@ const handleHostCalls = (
 ): void => {
   const succeed = async () => ({});
   handle(nodeCalls.free, async () => ({ diskBytes: FREE_DISK_BYTES, memoryBytes }));
-  handleNetworks(handle);
   handle(networkCalls.filter, succeed);
   handle(networkCalls.bridges, async () => ({ bridges: [], details: [] }));
   handle(seedCalls.create, succeed);
@@ -168,22 +181,54 @@ const handleHistory = (handle: AgentContext['handle'], listRunning: () => readon
   });
 };
 
-/** Confirms the states of networks like an agent, but keeps only their digests, because all nodes share one process. */
-const handleNetworks = (handle: AgentContext['handle']): void => {
+/**
+ * Confirms the states of networks like an agent. All nodes run in one process, so they share one snapshot for each
+ * digest. Returns a function that says whether the node knows the first NIC of a VM.
+ */
+const handleNetworks = (handle: AgentContext['handle'], snapshots: Shared['snapshots']) => {
   const identity = { publicKey: randomBytes(32).toString('base64'), endpoint: { host: '192.0.2.1', port: 61_820 } };
-  const digests = new Map<string, string>();
-  const bySender = new Map<string, string>();
+  const states = new Map<string, Snapshot>();
+  /** What each replica has sent last for each network. `pages` are not applied to `base` yet. */
+  const views = new Map<string, { readonly digest: string; readonly base: Snapshot; readonly pages: Page[] }>();
   handle(networkCalls.report, async () => ({
     mode: 'kernel' as const,
     identity,
-    networks: [...digests].map(([network, digest]) => ({ network, digest, failure: null })),
+    networks: [...states].map(([network, { digest }]) => ({ network, digest, failure: null })),
   }));
-  handle(networkCalls.state, async ({ network, sender, base, version, isLast }) => {
-    const isBaseKnown = base === null || base === digests.get(network) || base === bySender.get(`${sender} ${network}`);
-    if (isBaseKnown) bySender.set(`${sender} ${network}`, version.digest);
-    if (isBaseKnown && isLast) digests.set(network, version.digest);
-    return { isBaseKnown, isEnforced: isBaseKnown && isLast };
+  handle(networkCalls.state, async ({ network, sender, base, buckets, version: { digest }, isLast, put, remove }) => {
+    const key = `${sender} ${network}`;
+    const current = states.get(network) ?? EMPTY_SNAPSHOT;
+    if (buckets !== undefined) {
+      const missingBuckets = findDifferingBuckets(current, buckets);
+      const outdated = listEntries(current, missingBuckets).map(([name]) => name);
+      views.set(key, { digest, base: current, pages: [{ put: [], remove: outdated }] });
+      return { isBaseKnown: true, isEnforced: false, missingBuckets };
+    }
+    const known = [views.get(key), { digest: current.digest, base: current, pages: [] }];
+    const view = base === null ? { base: EMPTY_SNAPSHOT, pages: [] } : known.find((entry) => entry?.digest === base);
+    if (view === undefined) return { isBaseKnown: false, isEnforced: false };
+    const pages = [...view.pages, { put, remove }];
+    views.set(key, { digest, base: view.base, pages });
+    if (!isLast) return { isBaseKnown: true, isEnforced: false };
+    const state = snapshots.get(digest) ?? pages.reduce<Snapshot>(applyPage, view.base);
+    snapshots.set(digest, state);
+    states.set(network, state);
+    views.set(key, { digest, base: state, pages: [] });
+    return { isBaseKnown: true, isEnforced: true };
   });
   handle(networkCalls.balancers, async () => ({ balancers: [] }));
   handle(networkCalls.findFreePort, async ({ ports }) => ({ port: ports[0] ?? null }));
+  return ({ name, nics: [nic] }: VmSpec): boolean => {
+    const key = getEntryKey({ type: 'member', vm: name, mac: nic?.mac ?? '', address: null, selectors: [] });
+    return findEntry(states.get(nic?.network.name ?? '') ?? EMPTY_SNAPSHOT, key) !== undefined;
+  };
 };
+
+const applyPage = (snapshot: Snapshot, { put, remove }: Page): Snapshot =>
+  createSnapshot(
+    put,
+    updateSnapshot(
+      snapshot,
+      remove.map((key) => [key, undefined]),
+    ),
+  );

@@ -1,6 +1,7 @@
 /** The VMs of a simulated node. They start instantly and have no QEMU, but HA VMs hold claims like real ones. */
 import { randomUUID } from 'node:crypto';
 import { toChangeError } from '@quorate/core/vms/change-result';
+import { omitIfUnchanged } from '@quorate/core/vms/copies-digest';
 import { chooseSignedVm, type SignedVm } from '@quorate/core/vms/signed-vm';
 import { type ChangeResult, hasProcess, type ProcessState, type VmSpec, type VmStatus } from '@quorate/core/vms/vm';
 import { type DesiredVm, vmCalls, vmRequests } from '@quorate/core/vms/vm-calls';
@@ -37,14 +38,18 @@ const toStatus = ({ spec, state, since, change }: SimulatedVm): VmStatus => ({
 });
 
 const registerRecordCalls = ({ clock, handle }: Context, vms: Map<string, SimulatedVm>, counters: VmCounters): void => {
-  handle(vmCalls.specs, async ({ id }) => {
+  handle(vmCalls.specs, async ({ id, unlessDigest }) => {
     if (id === undefined) counters.specsReadAtMs = clock.monotonic();
     const selected = [...vms.values()].filter(({ spec }) => spec.id === (id ?? spec.id));
     const getSigned = ({ signed }: SimulatedVm) =>
       signed && { ...signed, ...(id === undefined && { content: undefined }) };
-    return {
-      vms: selected.map((vm) => ({ spec: vm.spec, status: toStatus(vm), fence: vm.fence, signed: getSigned(vm) })),
-    };
+    const specs = selected.map((vm) => ({
+      spec: vm.spec,
+      status: toStatus(vm),
+      fence: vm.fence,
+      signed: getSigned(vm),
+    }));
+    return omitIfUnchanged(specs, unlessDigest);
   });
   handle(vmCalls.storeSigned, async (input) => {
     for (const { id, signed } of input.vms) {

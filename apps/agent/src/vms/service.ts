@@ -4,6 +4,7 @@
  */
 
 import { join } from 'node:path';
+import { omitIfUnchanged } from '@quorate/core/vms/copies-digest';
 import { firmwareCalls } from '@quorate/core/vms/firmware';
 import { seedCalls } from '@quorate/core/vms/seed-calls';
 import type { SignedVm } from '@quorate/core/vms/signed-vm';
@@ -269,8 +270,8 @@ const registerFirmwareCalls = ({ handle }: ServiceContext, { firmware }: VmConte
 };
 
 const registerReadCalls = ({ handle, serve }: ServiceContext, { get, list }: VmTable): void => {
-  handle(vmCalls.specs, async ({ id }) => ({
-    vms: list()
+  handle(vmCalls.specs, async ({ id, unlessDigest }) => {
+    const vms = list()
       .filter(({ record }) => record.spec.id === (id ?? record.spec.id))
       .map((vm) => ({
         spec: vm.record.spec,
@@ -280,8 +281,9 @@ const registerReadCalls = ({ handle, serve }: ServiceContext, { get, list }: VmT
           ...vm.record.signed,
           ...(id === undefined && { content: undefined, formerSignatures: undefined }),
         },
-      })),
-  }));
+      }));
+    return omitIfUnchanged(vms, unlessDigest);
+  });
   handle(vmCalls.counters, async () => ({
     vms: list().flatMap(({ activeRun, record }) => {
       const [latest, previous] = activeRun?.samples ?? [];

@@ -5,7 +5,7 @@ import { ForwardSchema } from '../vms/forward';
 import { BalancerReportSchema } from './load-balancer';
 import { EnforcementProblemSchema, NetworkReportSchema } from './network-report';
 import { ProtectionSchema } from './network-rules';
-import { NetworkIdSchema, StateUpdateSchema, StateVersionSchema } from './network-state';
+import { BUCKET_COUNT, NetworkIdSchema, StateUpdateSchema, StateVersionSchema } from './network-state';
 
 /**
  * One replica's input for a node's packet filter. `members` lists all replicas, and the node discards the reports of
@@ -20,8 +20,10 @@ export const FilterUpdateSchema = z.object({
 export type FilterUpdate = z.infer<typeof FilterUpdateSchema>;
 
 const StateResponseSchema = z.object({
-  /** If this is false, nothing has changed, and the replica must send the whole state. */
+  /** If this is false, nothing has changed, and the replica must start again with a null base. */
   isBaseKnown: z.boolean(),
+  /** The indexes of the `buckets` that the node lacks. A node of version 0.5.0 omits this, and needs all buckets. */
+  missingBuckets: z.array(z.number().int()).max(BUCKET_COUNT).optional(),
   /**
    * True if the node enforces this state or a later one. Without a `problem`, false means that it is still applying.
    */

@@ -191,12 +191,17 @@ export const StateVersionSchema = z.object({
 });
 export type StateVersion = z.infer<typeof StateVersionSchema>;
 
+/** The number of buckets over which the entries of a state are spread. It is a part of the digest's definition. */
+export const BUCKET_COUNT = 1_024;
+
 /** One page of the difference between two states of a network. The change takes effect with the last page. */
 export const StateUpdateSchema = z.object({
   network: NetworkIdSchema,
   sender: z.string(),
   /** The digest of the state or page that the sender sent last. Null starts from an empty state. */
   base: z.string().nullable(),
+  /** With a null base, the digests of the sender's buckets. The receiver starts with its own buckets that match. */
+  buckets: z.array(z.string()).length(BUCKET_COUNT).optional(),
   version: StateVersionSchema,
   put: z.array(StateEntrySchema),
   /** The keys of removed entries. */

@@ -82,11 +82,15 @@ export const vmCalls = {
     z.object({ ids: VmIdsSchema.optional() }),
     z.object({ vms: z.array(ListedVmStatusSchema) }),
   ),
-  /** Returns the stored specs of all VMs, or of one VM, for comparison with the cluster's records. */
+  /**
+   * Returns the stored specs of all VMs, or of one VM, for comparison with the cluster's records. If the signed copies
+   * have the digest `unlessDigest` (`getCopiesDigest`), the response has `unchanged` and no VMs.
+   */
   specs: nodeCall(
     'vm.specs',
-    VmInputSchema.partial(),
+    VmInputSchema.partial().extend({ unlessDigest: z.string().optional() }),
     z.object({
+      unchanged: z.object({ highestToken: FencedSchema.shape.fence }).optional(),
       vms: z.array(
         z.object({
           spec: VmSpecSchema,

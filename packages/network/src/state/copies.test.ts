@@ -6,7 +6,16 @@ import { silentLogger } from '@quorate/kit/logger';
 import { expect, it, onTestFinished } from 'vitest';
 import { openStateCopies } from './copies';
 import { createStateCopy, type StateCopy } from './copy';
-import { createSnapshot, diffSnapshots, type Snapshot, sendPages, toPages } from './snapshot';
+import {
+  createSnapshot,
+  EMPTY_SNAPSHOT,
+  listChanges,
+  listEntries,
+  type Snapshot,
+  sendPages,
+  sendSnapshot,
+  toPages,
+} from './snapshot';
 
 const toSnapshot = (...names: string[]): Snapshot =>
   createSnapshot(
@@ -21,7 +30,7 @@ const createReplica = (sender: string, receive: (update: StateUpdate) => boolean
   let sent: Snapshot | null = null;
   return async (revision: number, snapshot: Snapshot, generation = 1): Promise<boolean> => {
     const version = { clusterId: 'c', generation, revision: `${revision}`, digest: snapshot.digest, nodeIndex: 1 };
-    const pages = sent === null ? toPages(snapshot.entries) : diffSnapshots(sent, snapshot);
+    const pages = toPages(listChanges(sent ?? EMPTY_SNAPSHOT, snapshot));
     const transfer = { network: 'default', sender, base: sent?.digest ?? null, version, pages };
     sent = snapshot;
     return (await sendPages(transfer, async (update) => ({ isBaseKnown: receive(update) }))).isBaseKnown;
@@ -66,6 +75,30 @@ it('rejects a difference whose base it does not have', async () => {
   copy = createStateCopy();
   expect(await send(2, toSnapshot('a', 'b'))).toBe(false);
   expect(copy.getVersion()).toBeNull();
+});
+
+it.each([
+  { receiver: 'compares buckets', comparesBuckets: true, maxEntries: 50 },
+  { receiver: 'has version 0.5.0', comparesBuckets: false, maxEntries: 5_000 },
+])('updates a copy with an unknown state if the receiver $receiver', async ({ comparesBuckets, maxEntries }) => {
+  const copy = createStateCopy();
+  const other = createReplica('other', copy.receive);
+  const names = listNames(5_000);
+  await other(1, toSnapshot('deleted', ...names.slice(2)));
+  const to = toSnapshot(...names);
+  const version = { clusterId: 'c', generation: 1, revision: '3', digest: to.digest, nodeIndex: 1 };
+  let sentEntries = 0;
+  await sendSnapshot({ network: 'default', sender: 'restarted', version }, { from: to, to }, async (update) => {
+    sentEntries += update.put.length;
+    if (update.buckets === undefined || !comparesBuckets) return { isBaseKnown: copy.receive(update) };
+    const missingBuckets = copy.keepBuckets(update);
+    // Another replica changes buckets that have just been found equal.
+    await other(2, toSnapshot('temporary', ...names.slice(3)));
+    return { isBaseKnown: true, missingBuckets };
+  });
+  expect(copy.entries).toEqual(new Map(listEntries(to)));
+  expect(copy.getVersion()).toEqual(version);
+  expect(sentEntries).toBeLessThanOrEqual(maxEntries);
 });
 
 it('appends changes to the stored state, and survives an interrupted write and a corrupt neighbor', async () => {

@@ -9,6 +9,7 @@ import {
   type StateUpdate,
   type StateVersion,
 } from '@quorate/core/networks/network-state';
+import { createSnapshot, findDifferingBuckets, listEntries } from './snapshot';
 
 /** The state that one sender has sent, as its differences from the copy. An undefined entry is absent in that state. */
 type SenderView = { digest: string; readonly differences: Map<string, StateEntry | undefined> };
@@ -54,6 +55,14 @@ export const createStateCopy = (stored?: { version: StateVersion; entries: Map<s
       for (const [key, entry] of [...view.differences]) write(key, entry);
       version = update.version;
       return true;
+    },
+    /** Applies a page that has `buckets`, and returns the indexes of the buckets that the sender must send. */
+    keepBuckets: ({ sender, version: { digest }, buckets = [] }: StateUpdate): number[] => {
+      const snapshot = createSnapshot([...entries.values()]);
+      const missing = findDifferingBuckets(snapshot, buckets);
+      const differences = new Map(listEntries(snapshot, missing).map(([key]) => [key, undefined]));
+      views.set(sender, { digest, differences });
+      return missing;
     },
     clear: (): void => {
       views.clear();

@@ -22,6 +22,8 @@ export type NetworkChange = {
   readonly subject: Subject | null;
   /** The nodes that must enforce the subject after the write, even if no plan of this replica has them. */
   readonly nodes: readonly string[];
+  /** True if the write has created a VM. */
+  readonly isNewVm?: boolean;
 };
 /** A resource before and after one write. It is undefined where the resource does not exist. */
 type Write<T> = { readonly before: T | undefined; readonly after: T | undefined };
@@ -76,7 +78,7 @@ export const listVmChanges = ({ before, after }: Write<NetworkedVm>, getCluster:
     after && isSelected(group, after) && listFilteredNetworks(after).includes(network)
       ? getNetworkView(after).hosts
       : [];
-  return [
+  const changes = [
     ...networks.flatMap((network): NetworkChange[] => [
       { network, subject: null, nodes: [] },
       ...groups.map(
@@ -87,6 +89,7 @@ export const listVmChanges = ({ before, after }: Write<NetworkedVm>, getCluster:
       ({ name, value }): NetworkChange => ({ network: value.spec.network, subject: `balancer/${name}`, nodes: [] }),
     ),
   ];
+  return changes.map((change) => ({ ...change, isNewVm: before === undefined }));
 };
 
 /** Lists the changes of a security group's write, in the networks of the VMs that it selects or has selected. */

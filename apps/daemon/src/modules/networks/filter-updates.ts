@@ -71,6 +71,7 @@ export const startFilterUpdates = (context: FilterUpdatesContext, sources: Filte
     sending.add(node);
     sent.set(node, content);
     try {
+      await links.untilSettled();
       await links.call({ node, call: networkCalls.filter }, update, { signal: withTimeout(signal, SEND_TIMEOUT_MS) });
       failures.delete(node);
     } catch (err) {

@@ -1,11 +1,11 @@
 /**
- * Computes the state of each network from the resources. All nodes of a network share the result, and a network is
- * computed again only if its own input has changed.
+ * Computes the state of each network from the resources. All nodes of a network share the result. A network is
+ * computed again only if its own input has changed, and the change of a VM does not visit the other VMs.
  */
 
 import { isDeepStrictEqual } from 'node:util';
 import { findDefaultRouteNic } from '@quorate/core/networks/default-route';
-import { type BalancerResource, findAddressHolder, resolveBalancer } from '@quorate/core/networks/load-balancer';
+import { type BalancerResource, listBackends, resolveBalancer } from '@quorate/core/networks/load-balancer';
 import { type NetworkRules, NO_RULES } from '@quorate/core/networks/network-rules';
 import {
   getNetworkId,
@@ -33,6 +33,14 @@ import type { NodeRecord } from '../resources/definitions/node';
 import type { VmRecord } from '../resources/definitions/vm';
 import type { Vnis } from './assignments';
 import { describeSubjects, type Subject, type Subjects } from './subjects';
+import {
+  type BackendEntry,
+  createCounter,
+  createVmTotals,
+  type MemberEntry,
+  type VmShare,
+  type VmTotals,
+} from './vm-totals';
 
 /** The parts of a VM that the network state depends on. */
 export type NetworkedVm = {
@@ -43,27 +51,41 @@ export type NetworkedVm = {
     readonly spec: { readonly id: string; readonly nics: readonly VmNic[]; readonly isolated?: boolean | undefined };
   };
 };
-type StateInput = {
+/** Everything except the VMs that the states depend on. */
+export type StateInput = {
   /** The networks that have a record, and the default networks. */
   readonly networks: readonly NetworkConfig[];
   readonly rules: ReadonlyMap<string, NetworkRules>;
   readonly vnis: Vnis;
   readonly nodeIndexes: ReadonlyMap<string, number>;
-  readonly vms: readonly NetworkedVm[];
   readonly groups: readonly GroupDefinition[];
   readonly balancers: readonly BalancerResource[];
   readonly virtualIps: readonly string[];
   readonly getGeneration: (subject: Subject) => number;
 };
 /** An overlay network, or one project's part of a bridge network. */
-type Network = { readonly config: NetworkConfig; readonly project: string; readonly vms: NetworkedVm[] };
-export type PlannedNetwork = Pick<Network, 'config' | 'project'> & {
+type Network = { readonly config: NetworkConfig; readonly project: string };
+export type PlannedNetwork = Network & {
   readonly snapshot: Snapshot;
   /** The nodes that need the state. There are none until an overlay network has a VNI. */
   readonly nodes: ReadonlySet<string>;
   readonly subjects: Subjects;
 };
-type MemberEntry = Extract<StateEntry, { type: 'member' }>;
+type NetworkInput = Network &
+  Pick<StateInput, 'groups'> & {
+    readonly resources: readonly BalancerResource[];
+    /** The load balancers whose address no VM has. */
+    readonly served: readonly BalancerResource[];
+    readonly vni: number | undefined;
+    readonly rules: NetworkRules;
+    readonly totals: VmTotals;
+  };
+/** What the share of a VM in a network depends on, apart from the VM. */
+type ShareInput = {
+  readonly config: NetworkConfig;
+  readonly selectors: readonly string[];
+  readonly balancers: readonly BalancerResource[];
+};
 
 /**
  * Returns a VM's NICs, its labels and the nodes that need its networks. A migration's target needs them in advance. The
@@ -93,114 +115,175 @@ export const planPeers = (
       : [],
   );
 
-/**
- * Returns a function that keeps the results of one round for the next, and computes a result only if its input differs.
- */
-const createRoundCache = () => {
-  let previous = new Map<string, { readonly input: unknown; readonly result: unknown }>();
-  return () => {
-    const known = previous;
-    const current: typeof previous = new Map();
-    previous = current;
-    return <Result>(key: string, input: unknown, compute: () => Result): Result => {
-      const found = current.get(key) ?? known.get(key);
-      const entry = found && isDeepStrictEqual(found.input, input) ? found : { input, result: compute() };
-      current.set(key, { input, result: entry.result });
-      return entry.result as Result;
-    };
-  };
-};
-type Reuse = ReturnType<ReturnType<typeof createRoundCache>>;
-
-/** Returns a function that plans all networks by their ID. An unchanged network stays the same object. */
+/** Creates the planner of a replica. Pass every change of a VM to `setVm`. */
 export const createStatePlanner = () => {
-  const startRound = createRoundCache();
-  return (input: StateInput): Map<string, PlannedNetwork> => {
-    const reuse = startRound();
-    const nodeIndexes = reuse('nodes', input.nodeIndexes, () => input.nodeIndexes);
-    const networks = [...listNetworks(input)];
-    return new Map(networks.map(([id, network]) => [id, planNetwork(id, network, { ...input, nodeIndexes, reuse })]));
+  const planners = new Map<string, ReturnType<typeof createNetworkPlanner>>();
+  const open = (id: string) => {
+    const planner = planners.get(id) ?? createNetworkPlanner(id);
+    planners.set(id, planner);
+    return planner;
+  };
+  return {
+    setVm: ({
+      before,
+      after,
+    }: {
+      readonly before?: NetworkedVm | undefined;
+      readonly after?: NetworkedVm | undefined;
+    }) => {
+      if (before !== undefined) for (const id of listNetworks(before).keys()) open(id).remove(before.name);
+      if (after !== undefined) for (const id of listNetworks(after).keys()) open(id).add(after);
+    },
+    /** Plans all networks by their ID. An unchanged network stays the same object. */
+    plan: (input: StateInput): Map<string, PlannedNetwork> => {
+      const overlays = input.networks.filter(({ type, cidr }) => type === 'overlay' && cidr !== null);
+      const recorded = new Map(overlays.map((config) => [config.name, { config, project: config.project }]));
+      const planned = new Map<string, PlannedNetwork>();
+      for (const id of new Set([...recorded.keys(), ...[...planners.keys()].sort()])) {
+        // A bridge network, and that of a VM that was adopted after a cluster restore, is defined by its first NIC.
+        const network = recorded.get(id) ?? open(id).findFirstNetwork();
+        if (network === undefined) planners.delete(id);
+        else planned.set(id, open(id).plan(network, input));
+      }
+      return planned;
+    },
   };
 };
 
-/**
- * A VM that was adopted after a cluster restore can have a network without a record. Its NIC then defines the network.
- */
-const listNetworks = ({ networks, vms }: StateInput): Map<string, Network> => {
+/** Returns the networks of a VM by their ID, as its NICs describe them. */
+const listNetworks = ({ metadata: { project = DEFAULT_PROJECT }, value }: NetworkedVm): Map<string, Network> => {
   const byId = new Map<string, Network>();
-  const add = (config: NetworkConfig, project: string): Network | undefined => {
-    if (config.type === 'overlay' && config.cidr === null) return undefined;
+  for (const { network: config } of value.spec.nics) {
     const id = getNetworkId(config, project);
-    if (!byId.has(id)) byId.set(id, { config, project: config.type === 'overlay' ? config.project : project, vms: [] });
-    return byId.get(id);
-  };
-  for (const network of networks) if (network.type === 'overlay') add(network, network.project);
-  for (const vm of vms)
-    for (const { network } of vm.value.spec.nics) {
-      const attached = add(network, vm.metadata.project ?? DEFAULT_PROJECT)?.vms;
-      if (attached?.at(-1) !== vm) attached?.push(vm);
-    }
+    if (byId.has(id) || (config.type === 'overlay' && config.cidr === null)) continue;
+    byId.set(id, { config, project: config.type === 'overlay' ? config.project : project });
+  }
   return byId;
+};
+
+const createNetworkPlanner = (id: string) => {
+  const vms = new Map<string, NetworkedVm>();
+  const addresses = createCounter();
+  const totals = createVmTotals();
+  /** The names of the VMs that were added, changed or removed since the last plan. */
+  const changed = new Set<string>();
+  /** The VM with the lowest name, or undefined if that is unknown. */
+  let first: NetworkedVm | undefined;
+  let shareInput: unknown;
+  let last: { readonly input: unknown; readonly planned: PlannedNetwork } | undefined;
+  const listAddresses = (vm: NetworkedVm | undefined): string[] =>
+    vm?.value.spec.nics.flatMap(({ network, address }) => (network.name === id && address) || []) ?? [];
+
+  const updateTotals = (input: ShareInput): void => {
+    const { config, selectors, balancers } = input;
+    const described = [
+      config,
+      selectors,
+      balancers.map(({ metadata, value }) => [metadata.project, value.id, value.spec]),
+    ];
+    if (!isDeepStrictEqual(described, shareInput)) for (const name of vms.keys()) changed.add(name);
+    shareInput = described;
+    const shares = planShares(
+      [...changed].flatMap((name) => vms.get(name) ?? []),
+      input,
+    );
+    for (const name of changed) totals.set(name, shares.get(name));
+    changed.clear();
+  };
+
+  return {
+    add: (vm: NetworkedVm): void => {
+      vms.set(vm.name, vm);
+      addresses.add(listAddresses(vm), 1);
+      changed.add(vm.name);
+      if (first !== undefined && vm.name < first.name) first = vm;
+    },
+    remove: (name: string): void => {
+      addresses.add(listAddresses(vms.get(name)), -1);
+      vms.delete(name);
+      changed.add(name);
+      if (first?.name === name) first = undefined;
+    },
+    findFirstNetwork: (): Network | undefined => {
+      if (first === undefined)
+        for (const vm of vms.values()) if (first === undefined || vm.name < first.name) first = vm;
+      return first && listNetworks(first).get(id);
+    },
+    plan: (network: Network, cluster: StateInput): PlannedNetwork => {
+      const { config, project } = network;
+      const groups = cluster.groups.filter((group) => group.project === project);
+      const resources = cluster.balancers.filter(({ value }) => value.spec.network === id);
+      const vni = cluster.vnis.get(id);
+      const rules = cluster.rules.get(id) ?? NO_RULES;
+      const generation = cluster.getGeneration(`network/${config.name}`);
+      const input = [config, vni, rules, generation, cluster.nodeIndexes, cluster.virtualIps, groups, resources];
+      let planned = changed.size === 0 && isDeepStrictEqual(last?.input, input) ? last?.planned : undefined;
+      if (planned === undefined) {
+        // After a cluster restore, a VM can have the address of a load balancer, which must not take its traffic.
+        const served = resources.filter(({ value }) => !addresses.has(value.address));
+        updateTotals({ config, selectors: listSelectors(groups), balancers: served });
+        planned = planNetwork({ ...network, groups, resources, served, vni, rules, totals }, cluster);
+      }
+      last = { input, planned };
+      return planned;
+    },
+  };
+};
+
+const planShares = (vms: readonly NetworkedVm[], { config, ...input }: ShareInput): Map<string, VmShare> => {
+  const selectors = compileSelectors(input.selectors);
+  const backends = new Map(vms.map(({ name }) => [name, [] as BackendEntry[]]));
+  for (const balancer of input.balancers)
+    for (const { node: _, ...backend } of listBackends(balancer, vms))
+      backends.get(backend.vm)?.push({ type: 'backend', balancer: balancer.value.id, ...backend });
+  const toShare = (vm: NetworkedVm): VmShare => {
+    const { nodes, hosts } = getNetworkView(vm);
+    const members = listMembers(vm, config, selectors);
+    return { members, backends: backends.get(vm.name) ?? [], nodes, hosts: isFiltered(vm, config) ? hosts : [] };
+  };
+  return new Map(vms.map((vm) => [vm.name, toShare(vm)]));
 };
 
 const isFiltered = ({ value }: NetworkedVm, { name, type }: NetworkConfig): boolean =>
   type === 'overlay' || value.spec.nics.some((nic) => nic.network.name === name && nic.securityGroups);
 
-const planNetwork = (id: string, network: Network, input: StateInput & { readonly reuse: Reuse }): PlannedNetwork => {
-  const { config, project, vms } = network;
-  const { reuse, nodeIndexes, virtualIps, getGeneration } = input;
+/** Adds the overlay, the groups and the load balancers to the totals of the VMs. */
+const planNetwork = (network: NetworkInput, { nodeIndexes, virtualIps, getGeneration }: StateInput): PlannedNetwork => {
+  const { config, project, groups, resources, served, vni, rules, totals } = network;
   const { name, cidr } = config;
-  const groups = input.groups.filter((group) => group.project === project);
-  const texts = reuse(`selector list ${project}`, groups, () => listSelectors(groups));
-  const selectors = reuse(`selectors ${project}`, texts, () => compileSelectors(texts));
-  const resources = input.balancers.filter(({ value }) => value.spec.network === id);
-  const vni = input.vnis.get(id);
-  const { allow, deny } = input.rules.get(id) ?? NO_RULES;
-  const views = vms.map(getNetworkView);
-  const own = [config, vni, allow, deny, getGeneration(`network/${name}`), nodeIndexes, groups, resources, views];
-  return reuse(`network ${id}`, own, () => {
-    const getNodeIndex = (node: string) => nodeIndexes.get(node);
-    const balancers = resources
-      .filter((balancer) => findAddressHolder(balancer, vms) === undefined)
-      .map((balancer) => resolveBalancer(balancer, { vms, getNodeIndex, virtualIps }));
-    const filtered = vms.filter((vm) => isFiltered(vm, config)).map(getNetworkView);
-    // A NIC whose security groups were just turned off would be unknown, and therefore blocked, without the state.
-    const nodes = new Set(
-      balancers.some(({ published }) => published !== null)
-        ? nodeIndexes.keys()
-        : [...views.flatMap((vm) => vm.nodes), ...resources.flatMap(({ value }) => value.owner ?? [])],
-    );
-    const ipv6Cidr = config.type === 'overlay' ? getIpv6Cidr(config) : null;
-    const members = vms.flatMap((vm) =>
-      getMembers(selectors)(vm).flatMap(({ nic, entry }) => (isMember(nic, config) ? entry : [])),
-    );
-    const used = new Set(members.flatMap((member) => member.selectors));
-    const scope: GroupNetwork = {
-      name,
-      cidr,
-      ipv6Cidr,
-      balancers: balancers.map(({ name, address }) => ({ name, address })),
-    };
-    const resolved = groups.flatMap((group) => getGroupEntries(group.spec)(group, scope));
-    const entries: StateEntry[] = [
-      ...resolved.filter(({ selector }) => used.has(selector)),
-      ...balancers.flatMap(toBalancerEntries),
-      ...members,
-    ];
-    if (ipv6Cidr !== null && cidr !== null)
-      entries.unshift({
-        ...{ type: 'overlay', vni: vni ?? 0, name, project, cidr, ipv6Cidr, mtu: getOverlayMtu(config) },
-        domain: getNetworkDomain(name),
-        upstreamDns: config.dns ?? [],
-        searchDomains: config.searchDomains ?? [],
-        nodeIndexes: [...nodes].flatMap((node) => getNodeIndex(node) ?? []).sort((a, b) => a - b),
-        rules: { allow, deny },
-      });
-    const hosts = new Map(filtered.map((vm) => [vm.name, vm.hosts]));
-    const subjects = describeSubjects(entries, { hosts, nodeIndexes, getGeneration });
-    const isReady = ipv6Cidr === null || vni !== undefined;
-    return { config, project, subjects, snapshot: createSnapshot(entries), nodes: isReady ? nodes : new Set<string>() };
-  });
+  const getNodeIndex = (node: string) => nodeIndexes.get(node);
+  const balancers = served.map((balancer) => resolveBalancer(balancer, { vms: [], getNodeIndex, virtualIps }));
+  // A NIC whose security groups were just turned off would be unknown, and therefore blocked, without the state.
+  const nodes = new Set(
+    balancers.some(({ published }) => published !== null)
+      ? nodeIndexes.keys()
+      : [...totals.listNodes(), ...resources.flatMap(({ value }) => value.owner ?? [])],
+  );
+  const ipv6Cidr = config.type === 'overlay' ? getIpv6Cidr(config) : null;
+  const scope: GroupNetwork = {
+    name,
+    cidr,
+    ipv6Cidr,
+    balancers: balancers.map(({ name, address }) => ({ name, address })),
+  };
+  const resolved = groups.flatMap((group) => getGroupEntries(group.spec)(group, scope));
+  const entries: StateEntry[] = [
+    ...resolved.filter(({ selector }) => totals.isSelectorUsed(selector)),
+    ...balancers.flatMap(toBalancerEntries),
+  ];
+  if (ipv6Cidr !== null && cidr !== null)
+    entries.unshift({
+      ...{ type: 'overlay', vni: vni ?? 0, name, project, cidr, ipv6Cidr, mtu: getOverlayMtu(config) },
+      domain: getNetworkDomain(name),
+      upstreamDns: config.dns ?? [],
+      searchDomains: config.searchDomains ?? [],
+      nodeIndexes: [...nodes].flatMap((node) => getNodeIndex(node) ?? []).sort((a, b) => a - b),
+      rules: { allow: rules.allow, deny: rules.deny },
+    });
+  const subjects = describeSubjects(entries, { totals, nodeIndexes, getGeneration });
+  const snapshot = createSnapshot(entries, totals.getSnapshot());
+  const isReady = ipv6Cidr === null || vni !== undefined;
+  return { config, project, subjects, snapshot, nodes: isReady ? nodes : new Set<string>() };
 };
 
 const isMember = ({ network, address }: VmNic, { name, type, cidr }: NetworkConfig): boolean =>
@@ -221,22 +304,21 @@ export const describeRouting = (
   };
 };
 
-/** The entries of an unchanged VM stay the same objects, so they are neither formatted nor compared again. */
-const getMembers = memoizeByObject((selectors: Selectors) =>
-  memoizeByObject((vm: NetworkedVm) => {
-    const { name, metadata, value } = vm;
-    const matched = matchSelectors(selectors, metadata.labels);
-    const { id, predecessorId } = getNetworkView(vm);
-    const ids = { shortId: toShortVmId(id), ...(predecessorId && { predecessorShortId: toShortVmId(predecessorId) }) };
-    return value.spec.nics.map((nic) => {
+const listMembers = (vm: NetworkedVm, config: NetworkConfig, selectors: Selectors): MemberEntry[] => {
+  const { name, metadata, value } = vm;
+  const matched = matchSelectors(selectors, metadata.labels);
+  const { id, predecessorId } = getNetworkView(vm);
+  const ids = { shortId: toShortVmId(id), ...(predecessorId && { predecessorShortId: toShortVmId(predecessorId) }) };
+  return value.spec.nics
+    .filter((nic) => isMember(nic, config))
+    .map((nic) => {
       const { mac, address } = nic;
       const entry: MemberEntry = { type: 'member', vm: name, ...ids, mac, address, selectors: matched };
       Object.assign(entry, describeRouting(nic, value.spec.nics));
       const { floatingAddresses } = resolveAllowedAddresses(nic, value.spec);
-      return { nic, entry: floatingAddresses === undefined ? entry : { ...entry, floatingAddresses } };
+      return floatingAddresses === undefined ? entry : { ...entry, floatingAddresses };
     });
-  }),
-);
+};
 
 /** Returns a function that resolves a group once for each network, as long as the group's spec is unchanged. */
 const getGroupEntries = memoizeByObject((_spec: GroupDefinition['spec']) => {

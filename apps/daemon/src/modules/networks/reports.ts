@@ -17,7 +17,7 @@ const MAX_REPORT_AGE_MS = 60_000;
 
 export const startNetworkReports = (
   context: Pick<ServiceContext, 'logger' | 'signal'> & { readonly clock: Clock },
-  links: Pick<NodeLinks, 'call' | 'connectedNodes' | 'onConnected' | 'statusTimeoutMs'>,
+  links: Pick<NodeLinks, 'call' | 'connectedNodes' | 'onConnected' | 'statusTimeoutMs' | 'untilSettled'>,
 ) => {
   const { clock, logger, signal } = context;
   const reports = new Map<string, { readonly report: NetworkReport; readonly atMs: number }>();
@@ -34,6 +34,7 @@ export const startNetworkReports = (
     return report;
   };
   const reconcile = async (node: string): Promise<number | undefined> => {
+    await links.untilSettled();
     const report = await fetch(node);
     if (!reports.has(node) && !links.connectedNodes().includes(node)) return void connectedAtMs.delete(node);
     const isNew = clock.monotonic() - (connectedAtMs.get(node) ?? 0) < STARTUP.durationMs;

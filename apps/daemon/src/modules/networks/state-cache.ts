@@ -6,10 +6,10 @@ import type { BalancerResource } from '@quorate/core/networks/load-balancer';
 import type { NetworkRules } from '@quorate/core/networks/network-rules';
 import type { Peer } from '@quorate/core/networks/network-state';
 import type { GroupDefinition } from '@quorate/core/networks/security-groups';
-import { memoizeByObject } from '@quorate/kit/memoize';
+import { memoizeByObject, memoizeLast } from '@quorate/kit/memoize';
 import { createSnapshot, type Snapshot } from '@quorate/network/state/snapshot';
 import type { ServiceContext } from '../../platform/context';
-import type { ResourceChange } from '../../platform/resources/resource-store';
+import type { Resource, ResourceChange } from '../../platform/resources/resource-store';
 import { serialForKey } from '../nodes/admission';
 import { createLoadBalancersStore } from '../resources/definitions/load-balancer';
 import { createNetworksStore } from '../resources/definitions/network';
@@ -114,13 +114,31 @@ const followWrites = (
   };
 };
 
+/** Returns a function that plans the peers and the indexes. Each result stays the same object until it changes. */
+const createNodePlanner = (generation: number) => {
+  let all: Peer[] = [];
+  let peers = createSnapshot([]);
+  let nodeIndexes: NetworkStates['nodeIndexes'] = new Map();
+  return memoizeLast((nodes: readonly Resource<NodeRecord>[], revokedSerials: string) => {
+    // A cluster restore can bring back the record of a removed node, but it does not undo the revocation.
+    const revoked = new Set<string>(JSON.parse(revokedSerials));
+    const records = nodes.flatMap(({ value }) => (revoked.has(getSerial(value)) ? [] : [value]));
+    const next = planPeers(records, generation);
+    if (!isDeepStrictEqual(next, all)) peers = createSnapshot(next.map((peer) => ({ type: 'peer', ...peer })));
+    all = next;
+    const indexes = new Map(records.flatMap(({ name, overlay }) => (overlay ? [[name, overlay.index]] : [])));
+    if (!isDeepStrictEqual(indexes, nodeIndexes)) nodeIndexes = indexes;
+    return { peers, nodeIndexes };
+  });
+};
+
 export const createStateCache = (context: StateCacheContext, { onChange, onWrite }: Listeners) => {
   const { generation, resources } = context;
-  const planNetworks = createStatePlanner();
+  const planner = createStatePlanner();
   let planned: NetworkStates['networks'] = new Map();
   const getWriteNumber = followWrites(context, { onChange, onWrite }, () => planned);
   let latest: Omit<NetworkStates, 'isOnHold' | 'revision' | 'writeNumber'> | null = null;
-  let peers = { all: [] as Peer[], snapshot: createSnapshot([]) };
+  const planNodes = createNodePlanner(generation);
   const invalidate = (): void => {
     latest = null;
     onChange();
@@ -136,8 +154,11 @@ export const createStateCache = (context: StateCacheContext, { onChange, onWrite
     store.subscribe(({ before, after }) => {
       if (before !== after || after === undefined) invalidate();
     });
+  for (const after of vms.cache.all()) planner.setVm({ after });
   vms.subscribe(({ before, after }) => {
-    if (!isDeepStrictEqual(before && getNetworkView(before), after && getNetworkView(after))) invalidate();
+    if (isDeepStrictEqual(before && getNetworkView(before), after && getNetworkView(after))) return;
+    planner.setVm({ before, after });
+    invalidate();
   });
 
   const getGeneration = (subject: Subject): number => {
@@ -145,20 +166,14 @@ export const createStateCache = (context: StateCacheContext, { onChange, onWrite
     return { network: networks, group: groups, balancer: balancers }[kind].cache.get(name)?.metadata.generation ?? 1;
   };
   const compute = () => {
-    // A cluster restore can bring back the record of a removed node, but it does not undo the revocation.
-    const revoked = new Set(context.revokedCertificates.serials());
-    const records = nodes.cache.all().flatMap(({ value }) => (revoked.has(getSerial(value)) ? [] : [value]));
-    const all = planPeers(records, generation);
-    if (!isDeepStrictEqual(all, peers.all))
-      peers = { all, snapshot: createSnapshot(all.map((peer) => ({ type: 'peer', ...peer }))) };
-    const nodeIndexes = new Map(records.flatMap(({ name, overlay }) => (overlay ? [[name, overlay.index]] : [])));
+    const { peers, nodeIndexes } = planNodes(nodes.cache.all(), JSON.stringify(context.revokedCertificates.serials()));
     const filters: Filters = {
       vms: vms.cache.all(),
       groups: groups.definitions(),
       balancers: balancers.cache.all(),
       rules: networks.getRules(),
     };
-    planned = planNetworks({
+    planned = planner.plan({
       ...filters,
       networks: networks.listCached(),
       vnis: vnis.get(),
@@ -166,7 +181,7 @@ export const createStateCache = (context: StateCacheContext, { onChange, onWrite
       getGeneration,
       virtualIps: getVirtualIpAddresses(context.config.virtual_ip),
     });
-    return { peers: peers.snapshot, nodeIndexes, networks: planned, filters };
+    return { peers, nodeIndexes, networks: planned, filters };
   };
 
   return {

@@ -9,9 +9,8 @@ import type { EnforcementProblem, NetworkReport } from '@quorate/core/networks/n
 import { PEERS_ID, type StateUpdate } from '@quorate/core/networks/network-state';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
-import { memoizeByObject } from '@quorate/kit/memoize';
 import { shareNextRun } from '@quorate/kit/mutex';
-import { createSnapshot, diffSnapshots, type Snapshot, sendPages, toPages } from '@quorate/network/state/snapshot';
+import { EMPTY_SNAPSHOT, findEntry, listChanges, type Snapshot, sendSnapshot } from '@quorate/network/state/snapshot';
 import type { ServiceContext } from '../../platform/context';
 import { startReconciler } from '../../platform/resources/reconciler';
 import type { NetworkChange } from './changes';
@@ -60,6 +59,8 @@ const RETRY_MS = 2_000;
 /** A single failure is normal when a node restarts. */
 export const FAILURES_BEFORE_WARNING = 3;
 const SENDS_PER_PROJECT = 64;
+/** The pause between two announcements of new VMs, for each node of the network. It is 2 s for 500 nodes. */
+const ANNOUNCE_MS_PER_NODE = 4;
 const NO_SUBJECTS: Subjects = new Map();
 
 /** Creates the sender, which sends nothing before `setStates`. */
@@ -90,6 +91,22 @@ export const createStateSender = (context: SenderContext, deps: SenderDeps) => {
     queues.set(delivery.project, queue);
     queue(`${network} ${node}`);
   };
+  const listTargets = (network: string): Set<string> =>
+    new Set([...(getStates()?.networks.get(network)?.nodes ?? []), ...(deliveries.get(network)?.keys() ?? [])]);
+  const requestAll = (network: string): void => {
+    const connected = new Set(links.connectedNodes());
+    for (const node of listTargets(network))
+      if (connected.has(node)) request(network, node, open(network, node).writes.size > 0);
+  };
+  const announce = startReconciler(context, {
+    name: 'new-members',
+    concurrency: Number.POSITIVE_INFINITY,
+    reconcile: async (network, signal) => {
+      requestAll(network);
+      await context.clock.sleep(listTargets(network).size * ANNOUNCE_MS_PER_NODE, signal);
+      return undefined;
+    },
+  });
   // The next report of the node causes the updates.
   links.onConnected((node) => {
     for (const delivery of [...deliveries.values()].flatMap((byNode) => byNode.get(node) ?? [])) delivery.isDue = true;
@@ -113,10 +130,11 @@ export const createStateSender = (context: SenderContext, deps: SenderDeps) => {
         const planned = states.networks.get(network);
         if (planned === before?.networks.get(network)) continue;
         deps.onChange(network);
-        for (const node of new Set([...(planned?.nodes ?? []), ...(deliveries.get(network)?.keys() ?? [])]))
-          if (connected.has(node)) request(network, node);
-          // Another replica may send the change to a node that this replica cannot reach.
-          else noteUnconfirmed(deliveries.get(network)?.get(node), planned, node);
+        // Another replica may send the change to a node that this replica cannot reach.
+        for (const [node, delivery] of deliveries.get(network) ?? [])
+          if (!connected.has(node)) noteUnconfirmed(delivery, planned, node);
+        if (onlyAddsMembers(before?.networks.get(network), planned)) announce(network);
+        else requestAll(network);
       }
     },
     /**
@@ -170,7 +188,10 @@ const reviewReport = (
 const awaitsConfirmation = ({ sent, confirmed, writes }: Delivery): boolean =>
   sent !== undefined && (confirmed?.digest !== sent.snapshot.digest || writes.size > 0);
 
-/** Adds a write to the deliveries that it affects. Returns the pairs of a network and a connected node among them. */
+/**
+ * Adds a write to the deliveries that it affects. Returns the pairs of a network and a connected node that must
+ * confirm it without delay. For a new VM, those are only its own nodes.
+ */
 const recordWrite = (
   { links, onChange, deliveries, open, getStates }: Deliveries,
   changes: readonly NetworkChange[],
@@ -179,7 +200,7 @@ const recordWrite = (
   const states = getStates();
   if (states === null) return [];
   const connected = new Set(links.connectedNodes());
-  return changes.flatMap(({ network, subject, nodes }) => {
+  return changes.flatMap(({ network, subject, nodes, isNewVm }) => {
     const affected = new Set(nodes.filter((node) => states.nodeIndexes.has(node)));
     const targets = [...new Set([...(states.networks.get(network)?.nodes ?? []), ...affected])];
     for (const node of targets) {
@@ -187,8 +208,26 @@ const recordWrite = (
       writes?.set(subject, { number, isAffected: affected.has(node) || writes.get(subject)?.isAffected === true });
     }
     onChange(network);
-    return targets.filter((node) => connected.has(node)).map((node) => [network, node] as const);
+    return (isNewVm ? [...affected] : targets)
+      .filter((node) => connected.has(node))
+      .map((node) => [network, node] as const);
   });
+};
+
+/**
+ * Such a change may wait, because it restricts nothing: a node allows no traffic for a member that it does not know,
+ * and the VM's own node requests the network before it connects the NIC.
+ */
+const onlyAddsMembers = (before: PlannedNetwork | undefined, after: PlannedNetwork | undefined): boolean => {
+  if (before === undefined || after === undefined) return false;
+  const changes = [...listChanges(before.snapshot, after.snapshot)];
+  return (
+    changes.length > 0 &&
+    changes.every(
+      ([key, entry]) =>
+        (entry?.type === 'member' || entry?.type === 'backend') && findEntry(before.snapshot, key) === undefined,
+    )
+  );
 };
 
 const isOutdated = ({ sent }: Delivery, { peers, nodeIndexes }: NetworkStates, node: string): boolean =>
@@ -210,8 +249,8 @@ const withoutChanged = ({ confirmed }: Delivery, sending: Subjects, node: string
   return { digest: '', subjects };
 };
 
-const noteUnconfirmed = (delivery: Delivery | undefined, planned: PlannedNetwork | undefined, node: string): void => {
-  if (delivery?.confirmed === undefined || delivery.confirmed.digest === planned?.snapshot.digest) return;
+const noteUnconfirmed = (delivery: Delivery, planned: PlannedNetwork | undefined, node: string): void => {
+  if (delivery.confirmed === undefined || delivery.confirmed.digest === planned?.snapshot.digest) return;
   delivery.confirmed = withoutChanged(delivery, planned?.subjects ?? NO_SUBJECTS, node);
 };
 
@@ -229,20 +268,6 @@ const noteResponse = (
   else if (problem?.affectsAllRules) delivery.confirmed = withoutChanged(delivery, NO_SUBJECTS, node);
 };
 
-const getAllPages = memoizeByObject(({ entries }: Snapshot) => toPages(entries));
-
-/** Sends the differences, or the whole state if the node does not have `from`. */
-const sendSnapshot = async <Response extends { readonly isBaseKnown: boolean }>(
-  header: Pick<StateUpdate, 'network' | 'sender' | 'version'>,
-  { from, to }: { readonly from: Snapshot; readonly to: Snapshot },
-  call: (update: StateUpdate) => Promise<Response>,
-): Promise<Response> => {
-  let response = await sendPages({ ...header, base: from.digest, pages: diffSnapshots(from, to) }, call);
-  if (!response.isBaseKnown) response = await sendPages({ ...header, base: null, pages: getAllPages(to) }, call);
-  if (!response.isBaseKnown) throw new Error('the node has lost a part of the state');
-  return response;
-};
-
 /** The last page is not limited, because it is usually small, and its response waits until the node applies the state. */
 const createPageSender = ({ clock, signal }: SenderContext, links: SenderDeps['links']) => {
   const limit = createPageLimiter(clock);
@@ -256,15 +281,14 @@ const createPageSender = ({ clock, signal }: SenderContext, links: SenderDeps['l
 const createDeliveries = (context: SenderContext, { links, hasReported, onChange }: SenderDeps) => {
   const { clusterId, generation, logger } = context;
   const sendTo = createPageSender(context, links);
-  const empty = createSnapshot([]);
   /** The deliveries by network and node. */
   const deliveries = new Map<string, Map<string, Delivery>>();
   let states: NetworkStates | null = null;
   /** A node removes a network whose state is empty. */
   const getDesired = (network: string, node: string): Snapshot => {
     const planned = states?.networks.get(network);
-    if (network === PEERS_ID) return states?.peers ?? empty;
-    return planned?.nodes.has(node) ? planned.snapshot : empty;
+    if (network === PEERS_ID) return states?.peers ?? EMPTY_SNAPSHOT;
+    return planned?.nodes.has(node) ? planned.snapshot : EMPTY_SNAPSHOT;
   };
 
   const transfer = async (network: string, node: string, delivery: Delivery): Promise<void> => {
@@ -276,7 +300,8 @@ const createDeliveries = (context: SenderContext, { links, hasReported, onChange
     const snapshot = getDesired(network, node);
     const { digest } = snapshot;
     const { writeNumber } = states;
-    const subjects = (snapshot !== empty && states.networks.get(network)?.subjects) || NO_SUBJECTS;
+    const planned = states.networks.get(network);
+    const subjects = planned?.nodes.has(node) ? planned.subjects : NO_SUBJECTS;
     const base = delivery.sent;
     if (delivery.isDue || base?.snapshot.digest !== digest || base.nodeIndex !== nodeIndex) {
       // If a call fails, it is unknown which state the node has.

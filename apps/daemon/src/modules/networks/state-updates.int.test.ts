@@ -38,6 +38,7 @@ const warn = vi.fn();
 const untilServing = vi.fn(async (): Promise<void> => undefined);
 /** Runs before the watch of replica r0 delivers events. */
 const beforeEvents = vi.fn(async (): Promise<void> => undefined);
+const sleep = vi.fn(systemClock.sleep);
 const revoked: string[] = [];
 const closers: (() => Promise<void>)[] = [];
 let server: ServiceEtcd;
@@ -61,7 +62,7 @@ const startReplica = (name: string) => {
   };
   const context = {
     ...background,
-    clock: systemClock,
+    clock: { ...systemClock, sleep },
     clusterId: 'test',
     generation: 1,
     config: ConfigSchema.parse({}),
@@ -176,6 +177,36 @@ it('sends only the difference, and only to the nodes that have the network', asy
   expect(a.getLinkBytes() - bytesBefore).toBeLessThan(1_500);
   await c.refresh('default');
   expect(c.list('member')).toEqual([]);
+});
+
+it('combines the announcements of new VMs, but not a removal or the request of a node', async () => {
+  const pause = createLatch<void>();
+  // Only the pause between two announcements is this short.
+  sleep.mockImplementation((ms, sleepSignal) => (ms < 10 ? pause.wait(signal) : systemClock.sleep(ms, sleepSignal)));
+  onTestFinished(() => {
+    pause.resolve();
+    sleep.mockImplementation(systemClock.sleep);
+  });
+  const listNew = () =>
+    a
+      .list('member')
+      .flatMap(({ vm }) => (/^vm-9[5-8]$/.test(vm) ? vm : []))
+      .sort();
+  const getUnconfirmed = async () => (await replica.enforcement.compare(signal)).findNetworkLag('default', 'a');
+  await write(putVm(95));
+  await expect.poll(listNew, POLL).toEqual(['vm-95']);
+  await expect.poll(getUnconfirmed, POLL).toBeNull();
+  await write(putVm(96));
+  await c.refresh();
+  expect([listNew(), await getUnconfirmed()]).toMatchObject([['vm-95'], { node: 'a' }]);
+  await a.refresh('default');
+  expect(listNew()).toEqual(['vm-95', 'vm-96']);
+  await write(putVm(97), ...createVmsStore(getResources()).remove('vm-95'));
+  await expect.poll(listNew, POLL).toEqual(['vm-96', 'vm-97']);
+  await write(putVm(98));
+  await c.refresh();
+  pause.resolve();
+  await expect.poll(listNew, POLL).toEqual(['vm-96', 'vm-97', 'vm-98']);
 });
 
 it("gives a migration's target the VM's network and groups, even if a restore has removed the network's record", async () => {

@@ -24,10 +24,11 @@ export const startNodeHealth = (context: NodeHealthContext, getKnown: () => Know
   const hasSilentNode = () => listNodes().some(({ isAlive }) => !isAlive);
   const run = async (runSignal: AbortSignal): Promise<void> => {
     if (getKnown() === null) return;
-    const vms = hasSilentNode() ? (await createVmsStore(resources).read(runSignal)).all() : [];
+    const vms = hasSilentNode() ? await createVmsStore(resources).read(runSignal) : null;
     const listVms = (node: string) =>
-      vms
+      (vms?.find('node', node) ?? [])
         .filter(({ value }) => value.node === node && value.desired === 'running')
+        .sort((a, b) => (a.name < b.name ? -1 : 1))
         .map(({ name, value }) => ({ name, ha: value.spec.ha }));
     const nodes = listNodes().map((node) => toNodeInfoWithTrust(node, context.generation));
     context.setNodeHealth(

@@ -140,6 +140,7 @@ export const startNodesService = (context: NodesContext, deps: NodesServiceDeps)
   const { links, attach } = createLinks(
     context,
     (node): boolean => presence.getKnown()?.records.get(node)?.value.isAlive ?? false,
+    (): Iterable<string> => presence.getKnown()?.records.keys() ?? [],
   );
   /** Each placement reads all nodes, so a cached record is converted only once. */
   const getNodeInfo = memoizeByObject((record: NodeRecord) => toNodeInfoWithTrust(record, context.generation));

@@ -5,6 +5,7 @@ import { createClusterLoad, type PlacementVm, toPlacementVm } from '@quorate/cor
 import { createFailoverEstimator } from '@quorate/core/placement/failover-capacity';
 import type { PlacementCluster } from '@quorate/core/placement/placement';
 import { sortInTurns } from '@quorate/core/vms/start-order';
+import { memoizeByObject } from '@quorate/kit/memoize';
 import type { VmResource } from '../../resources/definitions/vm';
 import type { KnownPool } from '../../storage/pools/deps';
 
@@ -13,6 +14,10 @@ type Cluster = Pick<PlacementCluster, 'overcommit' | 'securityGroups'> & {
   readonly nodes: readonly NodeInfo[];
   readonly pools: readonly Pick<KnownPool, 'place' | 'nodes'>[];
 };
+
+const toVm = memoizeByObject(({ value, metadata: { labels } }: Cluster['vms'][number]) =>
+  toPlacementVm(value.spec, { labels, isRunning: value.desired === 'running' }),
+);
 
 /**
  * Returns the live nodes whose HA VMs could not all be restarted elsewhere, in the order of `nodes`. The VMs of a node
@@ -28,8 +33,6 @@ export const findCapacityProblems = async ({
   if (restartable.length === 0) return [];
   const load = createClusterLoad();
   const haVmsByNode = new Map(nodes.filter(({ isAlive }) => isAlive).map(({ name }) => [name, [] as PlacementVm[]]));
-  const toVm = ({ value, metadata: { labels } }: Cluster['vms'][number]) =>
-    toPlacementVm(value.spec, { labels, isRunning: value.desired === 'running' });
   for (const vm of vms) load.add(vm.value.node, toVm(vm));
   for (const vm of sortInTurns(restartable, ({ value }) => value.spec)) haVmsByNode.get(vm.value.node)?.push(toVm(vm));
   const poolNodes = new Map(pools.map((pool) => [pool.place.name, new Set(pool.nodes)]));

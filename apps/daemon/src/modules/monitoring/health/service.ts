@@ -150,7 +150,10 @@ const createVmFactFinder = (
 ) => {
   const tracker = createOutageTracker(clock);
   let outages: IncidentFacts['outages'] = [];
-  const unsubscribe = vms.subscribe(({ before, after }) => {
+  /** A healthy VM is evaluated again only after it has changed. */
+  let due = new Set(vms.cache.all().map(({ name }) => name));
+  const unsubscribe = vms.subscribe(({ name, before, after }) => {
+    due.add(name);
     const outage = tracker.noteChange(before?.value, after?.value);
     if (outage === null) return;
     // The VM's former node no longer lists the VM, so its incident must not wait for the next evaluation.
@@ -159,12 +162,14 @@ const createVmFactFinder = (
   });
   signal.addEventListener('abort', unsubscribe, { once: true });
   return (): Partial<PublishedFacts> => {
-    const records = vms.cache.all().map(({ value }) => value);
+    const records = [...due].sort().flatMap((name) => vms.cache.get(name)?.value ?? []);
     const problems = findVmProblems(records, vms.cache.status, clock.now());
     const facts = tracker.evaluate(records, vms.cache.status);
     if (tracker.isWaiting()) evaluateAgain();
     ({ outages } = facts);
     setIncidentFacts(facts);
+    const unhealthy = [...Object.values(problems), outages].flatMap((items) => items.map(({ vm }) => vm));
+    due = new Set([...unhealthy, ...tracker.listFollowed()]);
     const { VM_BACKUP_FAILED: _, ...failures } = problems;
     const listed = new Set(Object.values(failures).flatMap((items) => items.map(({ vm }) => vm)));
     return { ...problems, VM_UNAVAILABLE: outages.filter(({ vm }) => !listed.has(vm)) };

@@ -75,6 +75,8 @@ export const createOutageTracker = (clock: Pick<Clock, 'now'>) => {
     },
     /** Returns true while the passing of time alone can begin an outage. */
     isWaiting: (): boolean => committedAtMs.size > 0,
+    /** Lists the VMs whose result can change with time alone. */
+    listFollowed: (): string[] => [...committedAtMs.keys(), ...failovers.keys()],
     evaluate: (
       vms: readonly VmRecord[],
       getStatus: (name: string) => VmStatus,

@@ -52,7 +52,7 @@ export const readNetworkStates = async (
   const groups = createSecurityGroupsStore(resources);
   const [vms] = await Promise.all([createVmsStore(resources).read(signal), groups.read(signal)]);
   return (project: string): ProjectState => ({
-    vms: vms.all().flatMap(({ value }) => (value.spec.project === project && isCounted(value) ? value.spec : [])),
+    vms: vms.find('project', project).flatMap(({ value }) => (isCounted(value) ? value.spec : [])),
     groups: groups.definitions().filter((group) => group.project === project),
   });
 };

@@ -89,9 +89,7 @@ export const readPoolUse = async (resources: Resources, signal: AbortSignal) => 
   ]);
   const running = backups.filter(({ reservedBytes }) => reservedBytes > 0);
   return (project: string): { readonly directories: DirectoryUse; readonly imageBytes: number } => {
-    const ofVms = vms
-      .all()
-      .flatMap(({ value }) => (value.spec.project === project ? [...getLargest(listRecordedUse(value)).values()] : []));
+    const ofVms = vms.find('project', project).flatMap(({ value }) => [...getLargest(listRecordedUse(value)).values()]);
     const ofBackups = repositories.flatMap(({ value: { id, place, sizeBytes, project: owner } }) => {
       if (owner !== project || place.kind !== 'node') return [];
       const own = running.filter(({ repository }) => repository === id);

@@ -9,7 +9,7 @@ import {
   QUOTA_FIELDS,
   QUOTA_LABELS,
 } from '@quorate/core/projects/project-limits';
-import { DEFAULT_PROJECT, type Metadata } from '@quorate/core/resources/metadata';
+import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { hasProcess } from '@quorate/core/vms/vm';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { createPoolsStore, type ImageRecord } from '../definitions/pool';
@@ -53,14 +53,17 @@ export const readUsage = async (resources: Resources, signal: AbortSignal, exclu
     createVmsStore(resources).read(signal),
     createPoolsStore(resources).images.read(signal),
   ]);
-  const totals = new Map<string, ProjectUsage>();
-  const getUsage = (project: string): ProjectUsage => totals.get(project) ?? NO_USAGE;
-  const add = ({ project = DEFAULT_PROJECT }: Metadata, usage: Partial<ProjectUsage>) =>
-    totals.set(project, addUsage(getUsage(project), usage));
-  for (const { name, metadata, value } of vms.all())
-    if (name !== excludedVm) add(metadata, getCountedUsage(value, vms));
-  for (const { metadata, value } of images.all()) add(metadata, getImageUsage(value));
-  return getUsage;
+  return (project: string): ProjectUsage =>
+    [
+      ...vms
+        .find('project', project)
+        .flatMap(({ name, value }) => (name === excludedVm ? [] : getCountedUsage(value, vms))),
+      ...images
+        .all()
+        .flatMap(({ metadata, value }) =>
+          (metadata.project ?? DEFAULT_PROJECT) === project ? getImageUsage(value) : [],
+        ),
+    ].reduce<ProjectUsage>(addUsage, NO_USAGE);
 };
 
 /** Returns the facts of the health check `PROJECT_OVER_QUOTA`. A quota that is exactly used up is not a problem. */
@@ -68,9 +71,10 @@ export const findExceededQuotas = async (resources: Resources, signal: AbortSign
   const projects = (await createProjectsStore(resources).read(signal)).all();
   if (projects.length === 0) return [];
   const getUsage = await readUsage(resources, signal);
-  return projects.flatMap(({ name, value }) =>
-    QUOTA_FIELDS.flatMap((field) => {
-      const used = getUsage(name)[field];
+  return projects.flatMap(({ name, value }) => {
+    const usage = getUsage(name);
+    return QUOTA_FIELDS.flatMap((field) => {
+      const used = usage[field];
       const limit = toQuotaLimits(value.spec.quota)[field];
       if (limit === null || used <= limit) return [];
       return {
@@ -79,6 +83,6 @@ export const findExceededQuotas = async (resources: Resources, signal: AbortSign
         used: formatQuotaAmount(field, used),
         limit: formatQuotaAmount(field, limit),
       };
-    }),
-  );
+    });
+  });
 };

@@ -11,7 +11,7 @@ import {
   QUOTA_LABELS,
 } from '@quorate/core/projects/project-limits';
 import type { VmSpec } from '@quorate/core/vms/vm';
-import type { VmInventory, VmRecord, VmsStore } from '../definitions/vm';
+import type { VmRecord, VmsStore } from '../definitions/vm';
 
 type Amounts = ListVmsOutput['used'];
 
@@ -57,20 +57,20 @@ export const getQuota = ({ vms }: Pick<Config, 'vms'>): Amounts => ({
 
 /**
  * Checks a new or changed VM against the quota. A change that does not increase a resource always passes for that
- * resource.
+ * resource. `used` includes the VM's `current` record, if it has one.
  *
  * @throws AppError `QUOTA_EXCEEDED` if the VM needs more of a resource than is left.
  */
-export const requireQuota = (config: Pick<Config, 'vms'>, { vms }: Pick<VmInventory, 'vms'>, spec: VmSpec): void => {
+export const requireQuota = (
+  config: Pick<Config, 'vms'>,
+  { used, current }: { readonly used: Amounts; readonly current: VmRecord | undefined },
+  spec: VmSpec,
+): void => {
   const quota = getQuota(config);
-  // Most clusters only limit the number of VMs, which needs no sum while the cluster is below the limit.
-  const hasSizeQuota = quota.cpus > 0 || quota.memoryBytes > 0 || quota.diskBytes > 0;
-  if (!hasSizeQuota && (quota.vms === 0 || vms.length < quota.vms)) return;
-  const records = vms.map(({ value }) => value);
-  const current = records.find((record) => record.spec.id === spec.id);
   const before = current === undefined ? NO_USAGE : getRecordedUsage(current);
   const requested = getVmUsage(spec);
-  const after = addUsage(getUsedAmounts(records.filter((record) => record !== current)), requested);
+  const after = addUsage(used, requested);
+  for (const resource of QUOTA_FIELDS) after[resource] -= before[resource];
   for (const resource of QUOTA_FIELDS)
     if (quota[resource] > 0 && after[resource] > quota[resource] && requested[resource] > before[resource])
       throw new AppError('QUOTA_EXCEEDED', {

@@ -186,7 +186,7 @@ export const requireCurrentRecord = (record: VmRecord): void => {
   });
 };
 
-export const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 'port' | 'backup'> = {
+export const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 'project' | 'port' | 'backup'> = {
   kind: vmKind,
   schema: VmRecordSchema,
   reportSchema: VmReportSchema,
@@ -200,6 +200,7 @@ export const vmResource: ResourceDefinition<VmRecord, VmReport, 'id' | 'node' | 
   indexes: {
     id: ({ spec }) => [spec.id],
     node: getAllocatedNodes,
+    project: ({ spec }) => [spec.project],
     backup: ({ spec }) => (spec.restore === undefined ? [] : [spec.restore.backup]),
     port: ({ spec }) => [...new Set(spec.nics.flatMap((nic) => nic.forwards.map(({ hostPort }) => `${hostPort}`)))],
   },

@@ -45,7 +45,7 @@ type VmWrite = {
  *   `IMPORT_NOT_CONFIRMED`, or `CONFLICT` if a new VM has the ID of another VM.
  */
 export const admitVm = async (
-  { config, links, pools, resources, store }: VmsDeps,
+  { allocations, config, links, pools, resources, store }: VmsDeps,
   { before, after, plannedSpec: spec = after.spec, reservedPoolUse, checksOnlyQuota, allocationGuard }: VmWrite,
   signal: AbortSignal,
 ): Promise<{ readonly record: VmRecord; readonly guard: Txn }> => {
@@ -79,7 +79,8 @@ export const admitVm = async (
   }
   // The cache is at least as recent as the guard.
   if (before === undefined) requireUnusedId(store, spec);
-  if (growsInCluster) requireQuota(config, { vms: store.cache.all() }, spec);
+  if (growsInCluster)
+    requireQuota(config, { used: allocations.getUsed(), current: store.cache.find('id', spec.id)[0]?.value }, spec);
 
   const { cpus, memoryBytes } = counted ?? needed;
   const isDownsized = cpus > spec.cpus || memoryBytes > spec.memoryBytes;

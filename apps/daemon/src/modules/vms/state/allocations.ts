@@ -1,12 +1,13 @@
 /**
- * What the VMs have allocated: the load of each node and the addresses in use. Both follow the VM cache one change at a
- * time, so the cost of a plan does not grow with the number of VMs.
+ * What the VMs have allocated: the load of each node, the addresses in use, and the totals for the quota. They follow
+ * the VM cache one change at a time, so the cost of a plan does not grow with the number of VMs.
  */
 
 import { createAddressIndex } from '@quorate/core/networks/network';
 import { createClusterLoad, toPlacementVm } from '@quorate/core/placement/cluster-load';
 import { raceAbort } from '@quorate/kit/abort';
 import { createFairQueue } from '@quorate/kit/fair-queue';
+import { trackUsedAmounts } from '../../resources/admission/vm-quota';
 import { getAllocatedNodes, type VmResource, type VmsStore } from '../../resources/definitions/vm';
 
 /** How long one plan can keep the others waiting, for example while it calls a node that does not respond. */
@@ -31,7 +32,7 @@ export const createAllocations = (store: Pick<VmsStore, 'cache' | 'subscribe'>) 
     if (before !== undefined) remove(before);
     if (after !== undefined) add(after);
   });
-  return { load, addresses, enqueue: createPlanQueue() };
+  return { load, addresses, getUsed: trackUsedAmounts(store), enqueue: createPlanQueue() };
 };
 export type Allocations = ReturnType<typeof createAllocations>;
 

@@ -110,12 +110,12 @@ const markOutdatedRecords = async (deps: VmsDeps, pass: Pass, reports: readonly 
   await deps.fencing.raiseAbove(
     maxRevision([0n, ...reports.flatMap((report) => [BigInt(report.fence), getOrder(report)])]),
   );
-  const { sign } = await readSigner(deps, pass.signal);
+  const { getDigest } = await readSigner(deps, pass.signal);
   const reportsById = new Map<string, Report[]>();
   for (const report of reports) reportsById.set(report.spec.id, [...(reportsById.get(report.spec.id) ?? []), report]);
   const planned = store.cache.all().map((stored) => {
     const copies = reportsById.get(stored.value.spec.id) ?? [];
-    const record = planRecord(stored.value, { copies, digest: sign(stored).digest, vmOrder: pass.vmOrder });
+    const record = planRecord(stored.value, { copies, digest: getDigest(stored), vmOrder: pass.vmOrder });
     return { stored, record, copies };
   });
   const changes = [

@@ -18,7 +18,7 @@ import { getSlot, hasProcess, type VmState, type VmStatus } from '@quorate/core/
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { ALL_PROJECTS, type ProjectFilter } from '../../../platform/rpc/project-scope';
-import { getQuota, getUsedAmounts, trackUsedAmounts } from '../../resources/admission/vm-quota';
+import { getQuota, getUsedAmounts } from '../../resources/admission/vm-quota';
 import { imageResource } from '../../resources/definitions/pool';
 import { listStalledPools } from '../../resources/definitions/stalled-vms';
 import type { VmRecord, VmReport, VmResource } from '../../resources/definitions/vm';
@@ -335,7 +335,6 @@ const readPage = async (
 };
 
 export const createVmQueries = (deps: VmsDeps) => {
-  const getUsed = trackUsedAmounts(deps.store);
   const sortByName = createNameSorter<VmResource>();
   const locateVm = async (name: string, signal: AbortSignal) => {
     const { node, spec } = (await findVm(deps, name, signal)).value;
@@ -346,7 +345,7 @@ export const createVmQueries = (deps: VmsDeps) => {
       await readCaches(deps, signal);
       const all = sortByName(deps.store.cache.all());
       const matching = filterByProject(findMatching(deps, all, input), projects);
-      const used = matching === all ? getUsed() : getUsedAmounts(matching.map(({ value }) => value));
+      const used = matching === all ? deps.allocations.getUsed() : getUsedAmounts(matching.map(({ value }) => value));
       const { page, ...paging } = await readPage(deps, { matching, input }, signal);
       return {
         items: await describeVms(deps, page, signal),

@@ -2,6 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { getDefaultNetwork } from '@quorate/core/networks/network';
+import { omitIfUnchanged } from '@quorate/core/vms/copies-digest';
 import { NO_PLACEMENT_RULES } from '@quorate/core/vms/placement-rules';
 import { VmNicSchema, type VmSpec } from '@quorate/core/vms/vm';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
@@ -151,6 +152,34 @@ describe('VMs that a node reports', () => {
     const spec = buildSpec('left');
     await storeVm(spec, 'n1');
     expect(await reconcileNode('n2', { n1: [spec], n2: [spec] }, 'stopped')).toEqual([`n2 ${spec.id}`]);
+  });
+
+  it('are fetched only if their signed copies differ from settled records', async () => {
+    const spec = buildSpec('settled');
+    await storeVm(spec, 'n30');
+    const node = fakeNode('n30');
+    const copy = { ...runSignedVm(node, spec, { order: 77n }), status: { id: spec.id, state: 'running' } };
+    const raised: bigint[] = [];
+    const raiseAbove = async (token: bigint) => {
+      raised.push(token);
+      return 0n;
+    };
+    const countFetched = async (vms: (typeof copy)[]): Promise<number> => {
+      let count = 0;
+      const call = async (to: { call: { name: string } }, input: { id?: string; unlessDigest?: string }) => {
+        if (to.call.name !== 'vm.specs') return { skippedIds: [], vms: vms.map(({ status }) => status) };
+        const response = omitIfUnchanged(vms, input.unlessDigest);
+        count += response.vms.length;
+        return response;
+      };
+      await reconcile(buildDeps({ fencing: { raiseAbove }, links: { call, connectedNodes: () => ['n30'] } }), 'n30');
+      return count;
+    };
+    expect(await countFetched([copy])).toBe(0);
+    expect(raised).toContain(77n);
+    expect(await countFetched([{ ...copy, ...runSignedVm(node, { ...spec, cpus: 2 }, { order: 77n }) }])).toBe(1);
+    await storeVm(spec, 'n30', '100');
+    expect(await countFetched([copy])).toBeGreaterThan(0);
   });
 
   it('are not compared with a record that was written after the node was queried', async () => {

@@ -9,6 +9,7 @@ import type { VmTask } from '@quorate/core/api/vms';
 import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
+import { getCopiesDigest } from '@quorate/core/vms/copies-digest';
 import { hasProcess, type VmSpec, type VmStatus } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
@@ -61,6 +62,7 @@ export const createReconciler = (deps: VmsDeps) => {
   const tryReconcile = async (node: string): Promise<number | undefined> => {
     await deps.untilServing(signal);
     await deps.restoreHold.untilNodesReported(signal);
+    await links.untilSettled();
     let isComplete = true;
     try {
       if (links.connectedNodes().includes(node)) isComplete = await reconcile(deps, node);
@@ -109,20 +111,27 @@ export const reconcile = async (deps: VmsDeps, node: string): Promise<boolean> =
   const { links, signal, store } = deps;
   const callOptions = () => ({ signal: withTimeout(signal, CALL_TIMEOUT_MS) });
   // The offset is read before the records, so that the token below is lower than that of any job that is claimed later.
-  const { offset, sign } = await readSigner(deps, signal);
+  const { offset, getDigest } = await readSigner(deps, signal);
   // The cache changes during every await, so the node's records are copied before the node is queried.
   const records = new Map(store.cache.find('node', node).map((stored) => [stored.value.spec.id, stored]));
   const readAt = store.cache.revision();
-  const { vms } = await links.call({ node, call: vmCalls.specs }, {}, callOptions());
+  const own = [...records.values()].filter(({ value }) => value.node === node);
+  const copies = own.every(isSettled) ? own.map((vm) => ({ id: vm.value.spec.id, digest: getDigest(vm) })) : undefined;
+  const input = copies === undefined ? {} : { unlessDigest: getCopiesDigest(copies) };
+  const { vms, unchanged } = await links.call({ node, call: vmCalls.specs }, input, callOptions());
   // After a restore, a node can hold higher tokens than the restored data knows.
   const tokens = vms.flatMap(({ fence, signed }) => [BigInt(fence), BigInt(signed?.order ?? 0)]);
-  await deps.fencing.raiseAbove(maxRevision(tokens));
+  await deps.fencing.raiseAbove(maxRevision([...tokens, BigInt(unchanged?.highestToken ?? 0)]));
+  if (copies !== undefined && unchanged !== undefined) {
+    deps.unmanaged.set(node, []);
+    return true;
+  }
 
   const takeStep = async ({ spec, status, signed }: (typeof vms)[number]): Promise<Step> => {
     const found = records.get(spec.id) ?? store.cache.find('id', spec.id)[0];
     // A record that is newer than the query cannot be compared with the report.
     if (found !== undefined && found.modRevision > readAt) return 'outdated';
-    const isCurrent = found?.value.node === node && sign(found).digest === signed?.digest;
+    const isCurrent = found?.value.node === node && getDigest(found) === signed?.digest;
     const reported = { node, spec, status, isCurrent, order: BigInt(signed?.order ?? 0) };
     // The node requests the outcome of the migration on its own.
     if (status.state === 'migrating') return found !== undefined && isConfirmed(found.value) ? null : 'wait';
@@ -157,6 +166,10 @@ export const reconcile = async (deps: VmsDeps, node: string): Promise<boolean> =
 };
 
 const isConfirmed = ({ unconfirmedAbove }: VmRecord): boolean => unconfirmedAbove === undefined;
+
+/** Returns true if nothing follows from the report of a VM whose signed copy is current, whatever its state is. */
+const isSettled = ({ value }: StoredVm): boolean =>
+  isConfirmed(value) && value.lost === undefined && value.task?.isDone !== false;
 
 const toDesiredState = ({ state }: VmStatus): VmRecord['desired'] => (hasProcess(state) ? 'running' : 'stopped');
 

@@ -13,7 +13,7 @@ import { startReconciler } from '../../../platform/resources/reconciler';
 import { createProjectsStore } from '../../resources/definitions/project';
 import type { StoredVm } from '../../resources/definitions/vm';
 import type { VmsDeps } from './deps';
-import { getSignedFields, signVm } from './vm-signature';
+import { getSignedFields, getVmDigest, signVm } from './vm-signature';
 
 type VmOnNode = { readonly id: string; readonly node: string };
 
@@ -39,11 +39,12 @@ export const requireClusterKey = ({ clusterKey }: Pick<VmsDeps, 'clusterKey'>): 
 export const readSigner = async (deps: VmsDeps, signal: AbortSignal) => {
   const offset = await deps.fencing.raiseAbove(0n);
   const [projects] = await Promise.all([createProjectsStore(deps.resources).read(signal), deps.store.read(signal)]);
-  const sign = ({ value, modRevision }: StoredVm, spec: VmSpec = value.spec): SignedVm => {
-    const projectId = projects.get(spec.project)?.metadata.id ?? null;
-    return signVm(requireClusterKey(deps), { ...value, spec }, { order: modRevision + offset, projectId });
-  };
-  return { offset, sign };
+  const getProjectId = ({ project }: VmSpec) => projects.get(project)?.metadata.id ?? null;
+  const sign = ({ value, modRevision }: StoredVm, spec: VmSpec = value.spec): SignedVm =>
+    signVm(requireClusterKey(deps), { ...value, spec }, { order: modRevision + offset, projectId: getProjectId(spec) });
+  const getDigest = ({ value }: StoredVm): string =>
+    getVmDigest(requireClusterKey(deps), value, getProjectId(value.spec));
+  return { offset, sign, getDigest };
 };
 
 /** An unconfirmed record is never signed, because the node's copy may be newer than the record. */

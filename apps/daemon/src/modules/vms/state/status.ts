@@ -112,6 +112,7 @@ export const startVmStatuses = (deps: StatusDeps) => {
     concurrency: MAX_CONCURRENT_NODES,
     reconcile: async (node) => {
       await deps.untilServing(signal);
+      await links.untilSettled();
       if (links.connectedNodes().includes(node)) await refresh({ node }, signal);
       return undefined;
     },

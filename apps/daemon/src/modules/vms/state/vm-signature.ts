@@ -40,17 +40,22 @@ export const getSignedFields = ({ node, spec, metadata = {}, seedDigests }: VmRe
   return { node, spec, metadata: { labels, description, createdBySet }, seedDigests };
 };
 
+/** Returns the digest of a record's signed copy. It omits the order, so that a restore or a task rewrites no copy. */
+export const getVmDigest = ({ keyId }: ClusterKey, record: VmRecord, projectId: string | null): string =>
+  createHash('sha256')
+    .update(keyId)
+    .update(canonicalJson({ ...getSignedFields(record), projectId }))
+    .digest('hex');
+
 /** Signs a record with HMAC-SHA256 and the current cluster key, and also with the latest former keys. */
 export const signVm = (
   key: ClusterKey,
   record: VmRecord,
   { order, projectId }: Pick<VerifiedVm, 'order' | 'projectId'>,
 ): SignedVm => {
-  const values = { ...getSignedFields(record), projectId };
-  const content = JSON.stringify(values);
+  const content = JSON.stringify({ ...getSignedFields(record), projectId });
   const signed = { order: String(order), content };
-  // The digest omits the order, so that a restore or a task does not rewrite every copy.
-  const digest = createHash('sha256').update(key.keyId).update(canonicalJson(values)).digest('hex');
+  const digest = getVmDigest(key, record, projectId);
   const signWith = (signer: ClusterKey): string => computeSignature(getHmacKey(signer), signed).toString('hex');
   const formerSignatures = (key.former ?? []).slice(0, MAX_FORMER_SIGNATURES).map(signWith);
   return { ...signed, digest, signature: signWith(key), ...(formerSignatures.length > 0 && { formerSignatures }) };

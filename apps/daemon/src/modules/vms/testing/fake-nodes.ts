@@ -13,6 +13,7 @@ import { X86_CAPABILITIES } from '@quorate/core/placement/testing/placement-clus
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { toChangeError } from '@quorate/core/vms/change-result';
 import { claimRequests, type ProcessRef } from '@quorate/core/vms/claims';
+import { omitIfUnchanged } from '@quorate/core/vms/copies-digest';
 import { chooseSignedVm, type SignedVm } from '@quorate/core/vms/signed-vm';
 import type { ChangeResult, ProcessState, VmSpec, VmStatus } from '@quorate/core/vms/vm';
 import { type DesiredVm, vmCalls, vmRequests } from '@quorate/core/vms/vm-calls';
@@ -319,9 +320,12 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
     return response;
   });
   handle(vmCalls.counters, async () => ({ vms: [...node.vms.keys()].map((id) => ({ ...SAMPLE, id })) }));
-  handle(vmCalls.specs, async () => {
+  handle(vmCalls.specs, async ({ unlessDigest }) => {
     requireAlive();
-    return { vms: [...node.vms.values()].map((vm) => ({ ...vm, status: toStatus(vm) })) };
+    return omitIfUnchanged(
+      [...node.vms.values()].map((vm) => ({ ...vm, status: toStatus(vm) })),
+      unlessDigest,
+    );
   });
   handle(vmCalls.storeSigned, async ({ vms }) => {
     requireAlive();
