@@ -5,7 +5,7 @@
 import { type ClaimJobsInput, SYNC_LIMITS } from '@quorate/core/api/workers';
 import type { Clock } from '@quorate/kit/clock';
 import { type Claimant, type LoadedClaim, newClaim } from '../lifecycle/claim';
-import type { ExternalClaimer } from '../lifecycle/enqueue';
+import type { ExternalClaimer, ImmediateClaim } from '../lifecycle/enqueue';
 import { type Picked, type PickResult, pickJobs } from '../lifecycle/pick-jobs';
 import type { JobsEngine } from '../queue/engine';
 import type { WriteChannel } from '../store/write-channel';
@@ -54,6 +54,23 @@ const pickQueued = (deps: CreditDeps, input: ClaimJobsInput, max: number): PickR
 
 const countJobs = (groups: readonly { readonly count: number }[]): number =>
   groups.reduce((sum, { count }) => sum + count, 0);
+
+/** `claiming` resolves to null if the claim was rejected, and rejects if its result is unknown. */
+const toImmediateClaim = ({ write, onCommitted }: ReturnType<typeof newClaim>) => {
+  let resolve: (claimed: LoadedClaim | null) => void;
+  let reject: (error: unknown) => void;
+  const claiming = new Promise<LoadedClaim | null>((onResolved, onRejected) => {
+    resolve = onResolved;
+    reject = onRejected;
+  });
+  const claim: ImmediateClaim = {
+    write,
+    onCommitted: (revision, values) => resolve(onCommitted(revision, values)),
+    onRejected: () => resolve(null),
+    onUnknown: (error) => reject(error),
+  };
+  return { claim, claiming };
+};
 
 /** Keeps the claims from their start until they are taken, and accounts for their jobs. */
 const createInbox = () => {
@@ -144,24 +161,15 @@ export const createCredit = (deps: CreditDeps, claimant: Claimant) => {
         return null;
       }
       const compares = [...claimant.compares, ...guard.compares];
-      const claim = newClaim({ ...deps, queueCache }, { ...claimant, compares }, jobs());
-      let resolve: (claimed: LoadedClaim | null) => void;
-      let reject: (error: unknown) => void;
-      const claiming = new Promise<LoadedClaim | null>((onResolved, onRejected) => {
-        resolve = onResolved;
-        reject = onRejected;
-      });
+      const { claim, claiming } = toImmediateClaim(
+        newClaim({ ...deps, queueCache }, { ...claimant, compares }, jobs()),
+      );
       reserved += count;
       void inbox.add(claiming).then(() => {
         reserved -= count;
         claimNext();
       });
-      return {
-        write: claim.write,
-        onCommitted: (revision, values) => resolve(claim.onCommitted(revision, values)),
-        onRejected: () => resolve(null),
-        onUnknown: (error) => reject(error),
-      };
+      return claim;
     },
   });
 

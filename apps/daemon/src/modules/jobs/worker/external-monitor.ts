@@ -100,12 +100,9 @@ export const createExternalMonitor = (deps: ExternalMonitorDeps): ((signal: Abor
 
   return async (signal) => {
     if (deps.mayHaveMissed(0n, RECONNECT_GRACE_MS)) await renewExternalLeases(deps, signal);
-    const external = new Set(deps.isPrimary() ? deps.external() : []);
     const activeConditions = new Set<string>();
-    const claims = external.size === 0 ? [] : await readExternalClaims(signal);
-    const workers = new Map<string, ExternalWorker | null>();
-    for (const id of new Set(claims.map(({ worker }) => worker)))
-      if (external.has(id)) workers.set(id, await deps.registry.find(id, signal).catch(ignoreIfGone));
+    const claims = deps.isPrimary() && deps.external().length > 0 ? await readExternalClaims(signal) : [];
+    const workers = await findWorkers(deps, claims, signal);
     for (const claim of claims) {
       const worker = workers.get(claim.worker);
       if (!worker) continue;
@@ -122,6 +119,14 @@ export const createExternalMonitor = (deps: ExternalMonitorDeps): ((signal: Abor
     }
     for (const key of firstSeenAt.keys()) if (!activeConditions.has(key)) firstSeenAt.delete(key);
   };
+};
+
+/** Reads the registrations of the claims' workers, by ID. */
+const findWorkers = async ({ registry }: ExternalMonitorDeps, claims: readonly FoundClaim[], signal: AbortSignal) => {
+  const workers = new Map<string, ExternalWorker | null>();
+  for (const id of new Set(claims.map(({ worker }) => worker)))
+    workers.set(id, await registry.find(id, signal).catch(ignoreIfGone));
+  return workers;
 };
 
 /** Ignores the errors that mean the worker or the attempt is already gone. */
@@ -149,8 +154,6 @@ const renewExternalLeases = async (
 };
 
 const CHECK_INTERVAL_MS = 1_000;
-/** The interval while no external worker is registered. A registration wakes the loop. */
-const IDLE_INTERVAL_MS = 3_600_000;
 
 /**
  * Starts the check loop of one built-in worker. The loop ends attempts only while that worker is the primary worker.
@@ -170,14 +173,7 @@ export const startExternalMonitor = (
     isCancelled: (id) => queueCache.cancelRequests().has(id),
     onJobFinished: (id) => deps.dependents.notifyFinished([id]),
   });
-  const hasWorkers = (): boolean => queueCache.workerList().external.size > 0;
-  const everyMs = (): number => (hasWorkers() ? CHECK_INTERVAL_MS : IDLE_INTERVAL_MS);
-  const loop = runLoop({ name: 'external workers', everyMs, run, signal, logger, clock });
-  let hadWorkers = hasWorkers();
-  const unsubscribe = queueCache.listen(() => {
-    if (hasWorkers() && !hadWorkers) loop.wake();
-    hadWorkers = hasWorkers();
-  });
-  signal.addEventListener('abort', unsubscribe, { once: true });
-  return loop;
+  // The leases of external workers must also be renewed after an outage, which no write announces.
+  const pause = { until: deps.changes, unless: () => queueCache.workerList().external.size > 0 };
+  return runLoop({ name: 'external workers', everyMs: CHECK_INTERVAL_MS, pause, run, signal, logger, clock });
 };
