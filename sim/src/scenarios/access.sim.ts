@@ -10,10 +10,13 @@ scenario('a replica that returns accepts no write with a token that was revoked 
   const { token, plaintext } = await cluster.api.access.tokens.create.mutate({ name: 'stolen', role: 'operator' });
   const follower = await until('there is a follower', () => cluster.hosts.find((host) => host !== cluster.leader));
   await sleep(SECOND);
+  const { kv, jobs } = cluster.connect([follower], plaintext);
+  const enqueue = (kind: string) => jobs.enqueue.mutate({ kind });
+  // The next job of this kind is authorized with the records that these requests have read.
+  for (let count = 0; count < 3; count += 1) await enqueue('mail.send');
   const repair = freezeProcess(await until('etcd runs', () => follower.etcdProcess));
   await cluster.leader?.admin.access.tokens.revoke.mutate({ id: token.id });
-  const { kv, jobs } = cluster.connect([follower], plaintext);
-  const writes = [kv.put.mutate({ key: 'stolen', value: '' }), jobs.enqueue.mutate({ kind: 'http.request' })];
+  const writes = [kv.put.mutate({ key: 'stolen', value: '' }), enqueue('http.request'), enqueue('mail.send')];
   const rejections = writes.map((write) => assert.rejects(write, /the API token has expired or was revoked/));
   await Promise.all([...rejections, sleep(SECOND).then(repair)]);
 });

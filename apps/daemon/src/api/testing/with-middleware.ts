@@ -14,6 +14,7 @@ const MIDDLEWARE = {
     getBlockReason: () => null,
     byBearer: (role) => (role === 'admin' || role === 'viewer' ? actor({ role }) : null),
     confirm: async (caller) => caller,
+    recall: () => null,
     changes: async function* () {},
   },
   budgets: { admitChange: async () => null, admitHttpRequest: () => undefined, enter: () => null },

@@ -1,6 +1,7 @@
 // Types that describe the caller of an API request.
 
 import { type ProjectRoles, type Role, type Scope, scopeAllows } from '@quorate/core/access/role';
+import type { Compare } from '@quorate/etcd/api';
 import type { MutationContext } from '../store/txn';
 
 /**
@@ -29,6 +30,17 @@ export type Actor = {
   readonly cpuOwner?: string | undefined;
   /** The manifest set that the caller is applying. A new resource stores the value as `createdBySet`. */
   readonly manifestSet?: string | undefined;
+};
+
+/**
+ * The access of a caller who was authorized with an earlier read of the access records. Before the mutation changes
+ * anything, it must either call `confirm` or add `compares` to its only transaction.
+ */
+export type UnconfirmedAccess = {
+  /** Hold while the records are unchanged. */
+  readonly compares: readonly Compare[];
+  /** Reads the records. Throws if the credentials are no longer valid, or `FORBIDDEN` if the access has changed. */
+  readonly confirm: () => Promise<void>;
 };
 
 /** Returns true if the caller may see and revoke the credentials of other users. */

@@ -176,6 +176,8 @@ export type ProcedureMeta = {
    * copy of the access records, which can contain revoked credentials.
    */
   readonly trustsCachedAccess?: true;
+  /** Set if the mutation handles `ctx.unconfirmedAccess`, which saves the read of the caller's access records. */
+  readonly confirmsAccess?: true;
   /**
    * How a mutation is recorded:
    * - `idempotent` (default): it is audited, and a retry with the same idempotency key gets the stored response.

@@ -146,7 +146,8 @@ const authenticatedProcedure = t.procedure
     const cpu = ctx.isInnerCall === true ? null : services.cpu.find(caller);
     let isStreaming = false;
     const run = async () => {
-      const actor = type === 'mutation' ? await confirmCaller(options, caller) : caller;
+      const recalled = meta?.confirmsAccess ? services.authenticate.recall(caller) : null;
+      const actor = recalled?.actor ?? (type === 'mutation' ? await confirmCaller(options, caller) : caller);
       const { input, projects } = await authorize(options, actor).catch(async (error: unknown) => {
         if (type === 'mutation' && error instanceof AppError && DENIAL_CODES.includes(error.code))
           await auditAccessDenied(ctx, { path, rawInput: getRawInput, error });
@@ -166,6 +167,7 @@ const authenticatedProcedure = t.procedure
           services,
           actor,
           projects,
+          unconfirmedAccess: recalled?.access,
           resolvedInput: input,
           sentInput: await getRawInput(),
           closing: guard?.closing ?? ctx.closing,

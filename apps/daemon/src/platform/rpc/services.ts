@@ -11,7 +11,7 @@ import type { BudgetsService } from '../budgets/service';
 import type { KeyBudget } from '../idempotency/budget';
 import type { IdempotencyService } from '../idempotency/service';
 import type { Fence } from '../store/lock';
-import type { Actor } from './actor';
+import type { Actor, UnconfirmedAccess } from './actor';
 
 /**
  * Each feature adds its own entry in its router file:
@@ -42,6 +42,7 @@ interface MiddlewareHooks {
   readonly authenticate: {
     readonly accessTokenMs: number;
     readonly confirm: (actor: Actor) => Promise<Actor>;
+    readonly recall: (actor: Actor) => { readonly actor: Actor; readonly access: UnconfirmedAccess } | null;
     readonly changes: (signal: AbortSignal) => AsyncIterable<unknown>;
   };
   readonly cluster: { readonly status: () => ClusterStatus };

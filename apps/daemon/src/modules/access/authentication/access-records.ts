@@ -49,16 +49,23 @@ const PAGE_SIZE = 4_000;
 export const createAccessRecords = (etcd: Pick<EtcdClient, 'range' | 'watch' | 'txn' | 'status' | 'get'>) => ({
   /**
    * Reads the records that exist under the given keys, with a linearizable read. The read precedes a write, so it waits
-   * for a leader as long as `commit` does, and throws the same errors with the outcome `not-applied`.
+   * for a leader as long as `commit` does, and throws the same errors with the outcome `not-applied`. `compares` hold
+   * while these keys are unchanged.
    */
-  read: async (recordKeys: readonly string[]): Promise<readonly AccessRecord[]> => {
+  read: async (recordKeys: readonly string[]) => {
     const found: Change[] = [];
     for (let start = 0; start < recordKeys.length; start += MAX_TXN_OPS) {
       const then = recordKeys.slice(start, start + MAX_TXN_OPS).map((key): Op => ({ kind: 'get', key }));
       const result = await commitUnwitnessed({ etcd }, { compares: [], then, reads: [] }).catch(rethrowAsNotApplied);
       for (const kv of (result.ok && result.gets) || []) if (kv !== null) found.push({ kind: 'put', kv });
     }
-    return decodeAll(found).records;
+    const revisions = new Map(found.map(({ kv }) => [kv.key, kv.modRevision]));
+    const compares = recordKeys.map((key) => ({
+      kind: 'mod-revision' as const,
+      key,
+      equals: revisions.get(key) ?? 0n,
+    }));
+    return { records: decodeAll(found).records, compares };
   },
   /** Reads all records at one revision. The read is serializable, so it needs no quorum and works on a learner. */
   readAll: async (signal: AbortSignal): Promise<AccessChanges> => {

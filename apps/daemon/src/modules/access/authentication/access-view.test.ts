@@ -41,7 +41,7 @@ const startView = (
 ) => {
   let readIndex = -1;
   const records = {
-    read: async () => [],
+    read: async () => ({ records: [], compares: [] }),
     readAll: async () => {
       readIndex += 1;
       return snapshots[Math.min(readIndex, snapshots.length - 1)] ?? changes(1n);

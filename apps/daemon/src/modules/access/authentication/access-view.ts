@@ -116,10 +116,11 @@ export const createAccessView = (deps: ViewDeps) => {
     version,
     ...createLookups(() => tables),
     /** Returns a separate view with only the given keys, as etcd has them now. Throws like `AccessRecords.read`. */
-    readCurrent: async (recordKeys: readonly string[]): Promise<AccessLookups> => {
+    readCurrent: async (recordKeys: readonly string[]) => {
       const current = emptyTables();
-      for (const record of await deps.records.read(recordKeys)) apply(current, record);
-      return createLookups(() => current);
+      const { records, compares } = await deps.records.read(recordKeys);
+      for (const record of records) apply(current, record);
+      return { view: createLookups(() => current), compares };
     },
     userByName: (name: string): Stored<UserRecord> | null => {
       const found = tables.users.from(byUserName.getKey({ userName: name }));

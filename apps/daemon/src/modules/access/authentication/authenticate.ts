@@ -6,11 +6,12 @@
 
 import { hash, timingSafeEqual } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { parseStoredSecret } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
-import { type Actor, LOCAL_ADMINISTRATOR, type Origin } from '../../../platform/rpc/actor';
+import { type Actor, LOCAL_ADMINISTRATOR, type Origin, type UnconfirmedAccess } from '../../../platform/rpc/actor';
 import { keys } from '../../../platform/store/keys';
 import type { ApiTokenRecord } from '../definitions/api-token';
 import { getGroupId } from '../definitions/group';
@@ -126,7 +127,7 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
      */
     markTicketUsed: (text: string, signal: AbortSignal): Promise<boolean> =>
       deps.sessions.markUsed({ id: ticketId(text), by: randomHex(16), ttlSeconds: USED_TICKET_SECONDS }, { signal }),
-    confirm: createConfirm(deps),
+    ...createConfirm(deps),
     isKnown: view.isKnown,
     getBlockReason: (): AppError | null => deps.getBlockReason?.() ?? null,
     accessTokenMs,
@@ -141,33 +142,69 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
   };
 };
 
-/**
- * Returns a function that authenticates a caller again with the records that etcd has now, because the view can lag by
- * any amount. The function resolves to the caller with the current roles. It throws `UNAUTHENTICATED` or
- * `SESSION_EXPIRED` if the credentials are no longer valid, and the errors of `AccessRecords.read`.
- */
+/** `recall` uses the reads that were sent within the same period of this length, if they have few keys. */
+const RECALL = { periodMs: 1_000, maxKeys: 16 };
+type AccessRead = Awaited<ReturnType<AccessView['readCurrent']>>;
+
 const createConfirm = (deps: AuthenticatorDeps) => {
   /** The reads that have not been sent yet, by session or token ID. A read that was sent may miss a revocation. */
-  const unsentReads = new Map<string, Promise<AccessLookups>>();
-  const readInNextTurn = async (id: string, actor: Actor): Promise<AccessLookups> => {
+  const unsentReads = new Map<string, Promise<AccessRead>>();
+  let recent = { period: '', reads: new Map<string, AccessRead>() };
+  /** A change of the view also starts a new period. */
+  const getRecentReads = (): Map<string, AccessRead> => {
+    const period = `${Math.floor(deps.clock.now() / RECALL.periodMs)} ${deps.view.version.get()}`;
+    if (recent.period !== period) recent = { period, reads: new Map() };
+    return recent.reads;
+  };
+  const readInNextTurn = async (id: string, actor: Actor): Promise<AccessRead> => {
     await setImmediate();
     unsentReads.delete(id);
-    return deps.view.readCurrent(listAccessKeys(deps.view, actor));
+    const recentReads = getRecentReads();
+    const read = await deps.view.readCurrent(listAccessKeys(deps.view, actor));
+    if (read.compares.length <= RECALL.maxKeys) recentReads.set(id, read);
+    return read;
   };
-  return async (actor: Actor): Promise<Actor> => {
-    if (actor.kind === 'admin-socket') return actor;
-    const id = actor.sessionId ?? actor.id ?? '';
-    const read = unsentReads.get(id) ?? readInNextTurn(id, actor);
-    unsentReads.set(id, read);
-    const current = { view: await read, clock: deps.clock, lastUsed: deps.lastUsed };
-    const token = current.view.apiTokens().get(id)?.value;
-    const session = current.view.sessions().get(id)?.value;
+  const getId = ({ sessionId, id }: Actor): string => sessionId ?? id ?? '';
+  const authenticateWith = ({ view }: AccessRead, actor: Actor): Actor | null => {
+    const current = { view, clock: deps.clock, lastUsed: deps.lastUsed };
+    const token = view.apiTokens().get(getId(actor))?.value;
+    const session = view.sessions().get(getId(actor))?.value;
     const confirmed =
       (token && toTokenActor(current, token, actor)) ??
       (session && isSessionActive(current, session) ? toSessionActor(current, session, actor) : null);
-    if (confirmed !== null) return { ...actor, ...confirmed };
+    return confirmed && { ...actor, ...confirmed };
+  };
+  const confirm = async (actor: Actor): Promise<Actor> => {
+    if (actor.kind === 'admin-socket') return actor;
+    const id = getId(actor);
+    const read = unsentReads.get(id) ?? readInNextTurn(id, actor);
+    unsentReads.set(id, read);
+    const confirmed = authenticateWith(await read, actor);
+    if (confirmed !== null) return confirmed;
     if (actor.kind === 'session') throw sessionEndedError();
     throw new AppError('UNAUTHENTICATED', { message: 'the API token has expired or was revoked' });
+  };
+  return {
+    /**
+     * Authenticates a caller again with the records that etcd has now, because the view can lag by any amount. Resolves
+     * to the caller with the current roles. Throws `UNAUTHENTICATED` or `SESSION_EXPIRED` if the credentials are no
+     * longer valid, and the errors of `AccessRecords.read`.
+     */
+    confirm,
+    /** Authenticates a caller with the records that `confirm` has just read. Returns null if it must read them. */
+    recall: (caller: Actor): { readonly actor: Actor; readonly access: UnconfirmedAccess } | null => {
+      const read = getRecentReads().get(getId(caller));
+      const actor = read && authenticateWith(read, caller);
+      if (!read || !actor) return null;
+      const requireUnchanged = async (): Promise<void> => {
+        if (isDeepStrictEqual(await confirm(caller), actor)) return;
+        throw new AppError('FORBIDDEN', {
+          message: `the access of ${actor.name} was changed during the request`,
+          hint: 'Send the request again.',
+        });
+      };
+      return { actor, access: { compares: read.compares, confirm: requireUnchanged } };
+    },
   };
 };
 

@@ -1,7 +1,7 @@
 // Tests that a replica whose view is outdated confirms a caller with the records in etcd.
 
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import type { Actor } from '../../../platform/rpc/actor';
 import { getGroupId } from '../definitions/group';
 import { createAccessStores } from '../stores';
@@ -88,6 +88,31 @@ it('applies the demotion and the deletion of a user to all credentials of the us
   expect(await confirmAll()).toEqual(['viewer', 'viewer', 'viewer']);
   await current.service.users.remove({ id }, requestBy(ada));
   expect(await confirmAll()).toEqual(['SESSION_EXPIRED', 'UNAUTHENTICATED', 'UNAUTHENTICATED']);
+});
+
+it.each([
+  ['revoked', 'UNAUTHENTICATED'],
+  ['demoted with its user', 'FORBIDDEN'],
+])('recalls a token with compares that fail once it is %s', async (change, code) => {
+  const { users, session, apiTokens } = current.service;
+  const bob = { userName: 'bob', password: PASSWORD };
+  const { user } = await users.create({ ...bob, role: 'operator' }, requestBy(ada));
+  const { accessToken } = (await session.signIn(bob, CLIENT_ORIGIN, NEVER_ABORTED)).response;
+  const created = await apiTokens.create(
+    { name: 'ci', role: 'operator' },
+    requestBy(authenticateOn(current, accessToken)),
+  );
+  const outdated = await replicas.start('n2');
+  outdated.stop();
+  const { confirm, recall } = outdated.service.authenticate;
+  const caller = authenticateOn(outdated, created.plaintext);
+  expect(recall(caller)).toBeNull();
+  const { access } = await vi.waitUntil(() => confirm(caller).then(() => recall(caller)));
+  const holds = async () => (await server.client.txn({ compares: access.compares, then: [] })).succeeded;
+  expect([await holds(), await errorCodeOf(access.confirm)]).toEqual([true, null]);
+  if (change === 'revoked') await apiTokens.revoke(created.token.id, requestBy(ada));
+  else await users.update({ id: user.id, role: 'viewer' }, requestBy(ada));
+  expect([await holds(), await errorCodeOf(access.confirm)]).toEqual([false, code]);
 });
 
 it('applies the revocation of a project role', async () => {

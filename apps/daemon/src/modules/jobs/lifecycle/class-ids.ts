@@ -11,6 +11,8 @@ import type { JobsEtcd } from '../store/worker-store';
 export type ClassIds = {
   /** Returns the ID of a class, and creates its record if needed. All callers of a class get the same promise. */
   readonly get: (jobClass: JobClass) => Promise<string>;
+  /** Returns true if `get` would write nothing. */
+  readonly has: (jobClass: JobClass) => boolean;
   /**
    * Restores the records of these jobs' classes, so that they exist for as long as the class epoch stays at `epoch`.
    *
@@ -35,6 +37,10 @@ type CachedClass = {
 
 /** How long an unused class stays cached. No request takes this long from `get` to its write. */
 const CACHED_MS = 3_600_000;
+
+/** Names can contain a slash, but no double quote. */
+const toName = ({ queue, kind, replica, project, isLong }: JobClass): string =>
+  `${queue}"${kind ?? ''}"${replica ?? ''}"${project ?? ''}"${isLong ?? ''}`;
 
 export const createClassIds = ({ etcd, clock, signal }: ClassIdsDeps): ClassIds => {
   const byName = new Map<string, CachedClass>();
@@ -74,10 +80,9 @@ export const createClassIds = ({ etcd, clock, signal }: ClassIdsDeps): ClassIds 
   };
 
   return {
+    has: (jobClass) => byName.has(toName(jobClass)),
     get: (jobClass) => {
-      const { queue, kind, replica, project, isLong } = jobClass;
-      // Names can contain a slash, but no double quote.
-      const name = `${queue}"${kind ?? ''}"${replica ?? ''}"${project ?? ''}"${isLong ?? ''}`;
+      const name = toName(jobClass);
       const cached = byName.get(name) ?? add(name, jobClass);
       cached.usedAtMs = clock.monotonic();
       return cached.creating;

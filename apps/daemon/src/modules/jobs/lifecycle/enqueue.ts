@@ -37,9 +37,12 @@ export type Guard = {
 };
 /**
  * Keys that are created with the jobs and must not exist yet. `ops` puts exactly these keys, with small values. Such
- * calls share transactions.
+ * calls share transactions. `conditions` must also hold, and the caller must be able to retry without them.
  */
-export type KeyGuard = Pick<Guard, 'ops'> & { readonly absentKeys: readonly string[] };
+export type KeyGuard = Pick<Guard, 'ops'> & {
+  readonly absentKeys: readonly string[];
+  readonly conditions?: readonly Compare[] | undefined;
+};
 
 /**
  * A claim that is written in the same transaction as its jobs. Exactly one of the three callbacks is called afterward.
@@ -191,8 +194,9 @@ export const createWriter = (deps: WriterDeps): Writer => {
     enqueue: (jobs, guard = NO_KEYS) =>
       new Promise((resolve, reject) => {
         const absentKeys = 'absentKeys' in guard ? guard.absentKeys : [];
-        const compares = 'compares' in guard ? guard.compares : absentKeys.map(absent);
-        const cost = estimateCost(jobs, absentKeys.length);
+        const compares =
+          'compares' in guard ? guard.compares : [...absentKeys.map(absent), ...(guard.conditions ?? [])];
+        const cost = estimateCost(jobs, 'compares' in guard ? 0 : compares.length);
         const call = { jobs, cost, absentKeys, compares, ops: guard.ops, ids: [], resolve, reject };
         const isFailover = jobs[0]?.record.queue === FAILOVER_QUEUE;
         const isShared = !isFailover && 'absentKeys' in guard;
@@ -350,8 +354,10 @@ const findRejectedCalls = async ({ etcd, signal }: WriterDeps, batch: Batch): Pr
   const gets = reads.length === 0 ? [] : (await etcd.txn({ compares: [], then: reads }, { signal })).gets;
   const existing = new Set(gets.flatMap((kv) => kv?.key ?? []));
   const rejected = guarded.filter(({ absentKeys }) => absentKeys.some((key) => existing.has(key)));
+  if (!hasOnlyCalls || rejected.length > 0) return rejected;
+  const conditional = guarded.filter(({ compares, absentKeys }) => compares.length > absentKeys.length);
   // If the key has disappeared again, the failed guard is unknown. Callers with keys retry a limited number of times.
-  return hasOnlyCalls && rejected.length === 0 ? guarded : rejected;
+  return conditional.length > 0 ? conditional : guarded;
 };
 
 /** Returns true if the outcomes release a unique key that a call creates. etcd rejects both in one transaction. */

@@ -7,6 +7,7 @@ import type { Job } from '@quorate/core/api/jobs';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { serializePayload } from '../store/job-bytes';
 import {
+  confirmUnlessOneWrite,
   digestJobs,
   type EnqueueCaller,
   getResult,
@@ -46,14 +47,14 @@ export const createAcceptBatch = (deps: AcceptDeps) => {
   /** Writes the jobs that only the request's key covers. Throws if that key was used for other jobs. */
   const writeCovered = async (items: readonly PendingItem[], caller: EnqueueCaller): Promise<void> => {
     const transactions = groupByTransaction(items, caller, () => digestBatch(items));
-    await writeJobs(transactions, caller.signal);
+    await writeJobs(transactions, caller);
     for (const { result } of items)
       if (result instanceof AppError && result.code === 'IDEMPOTENCY_MISMATCH') throw result;
   };
 
   /** Writes the jobs that have their own idempotency key. Of the jobs with the same key, the first one is created. */
-  const writeKeyed = async (items: readonly PendingItem[], { identity, signal }: EnqueueCaller): Promise<void> => {
-    const toGroup = (item: PendingItem): JobGroup => toOwnGroup(item, identity);
+  const writeKeyed = async (items: readonly PendingItem[], caller: EnqueueCaller): Promise<void> => {
+    const toGroup = (item: PendingItem): JobGroup => toOwnGroup(item, caller.identity);
     const first = new Map<string | null, PendingItem>();
     const repeated: PendingItem[] = [];
     for (const item of items) {
@@ -62,7 +63,7 @@ export const createAcceptBatch = (deps: AcceptDeps) => {
     }
     for (const round of [[...first.values()], repeated]) {
       const transactions = splitIntoTransactions(round, 1).map((part) => part.map(toGroup));
-      await writeJobs(transactions, signal);
+      await writeJobs(transactions, caller);
     }
   };
 
@@ -78,7 +79,8 @@ export const createAcceptBatch = (deps: AcceptDeps) => {
     });
   };
 
-  return async (items: readonly BatchItem[], caller: BatchCaller): Promise<readonly ItemResult<BatchResult>[]> => {
+  return async (items: readonly BatchItem[], given: BatchCaller): Promise<readonly ItemResult<BatchResult>[]> => {
+    const caller = await confirmUnlessOneWrite(deps, items, given);
     const inputs = items.map(({ input }) => input);
     const validated = (await buildNewJobs(deps, inputs, caller.by)).map((job, index): ItemResult<PendingItem> => {
       const { input, idempotencyKey } = items[index] as BatchItem;

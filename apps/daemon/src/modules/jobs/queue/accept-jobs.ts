@@ -6,8 +6,11 @@ import { hash } from 'node:crypto';
 import type { Job } from '@quorate/core/api/jobs';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError } from '@quorate/core/errors/app-error';
+import { effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
 import { toKeyName } from '../../../platform/idempotency/retention';
+import type { UnconfirmedAccess } from '../../../platform/rpc/actor';
 import { isReady } from '../lifecycle/page-drafts';
+import { measurePayload } from '../store/job-bytes';
 import { findJobs } from '../store/read-store';
 import type { JobsEtcd } from '../store/worker-store';
 import type { ItemResult } from './item-results';
@@ -31,17 +34,45 @@ export type EnqueueCaller = {
   readonly identity: string;
   readonly idempotencyKey: string | null;
   readonly signal: AbortSignal;
+  readonly access?: UnconfirmedAccess | undefined;
+};
+
+/** A request within these limits always fits in one transaction, together with the compares of its caller's access. */
+const SMALL_REQUEST = { jobs: 100, payloadBytes: 256 * 1024 };
+
+/**
+ * Confirms the caller's access now, unless the request's only write can compare it. Returns the caller with the access
+ * that remains to be confirmed. Throws the errors of `UnconfirmedAccess.confirm`.
+ */
+export const confirmUnlessOneWrite = async <T extends EnqueueCaller>(
+  { engine }: AcceptDeps,
+  items: readonly { readonly input: JobRequest; readonly idempotencyKey?: string | null }[],
+  caller: T,
+): Promise<T> => {
+  if (caller.access === undefined) return caller;
+  const isOneWrite =
+    items.length <= SMALL_REQUEST.jobs &&
+    items.reduce((sum, { input }) => sum + measurePayload(input.payload), 0) <= SMALL_REQUEST.payloadBytes &&
+    items.every(
+      ({ input, idempotencyKey = null }) =>
+        idempotencyKey === null && input.after.length === 0 && engine.hasClass(effectiveQueue(input), input.kind),
+    );
+  if (isOneWrite) return caller;
+  await caller.access.confirm();
+  return { ...caller, access: undefined };
 };
 
 /** Creates the function that enqueues jobs and returns one result per input, in order. */
 export const createAcceptJobs = (deps: AcceptDeps) => {
   const writeJobs = createWriteJobs(deps);
-  return async (inputs: readonly JobRequest[], caller: EnqueueCaller): Promise<readonly EnqueueResult[]> => {
+  return async (inputs: readonly JobRequest[], given: EnqueueCaller): Promise<readonly EnqueueResult[]> => {
+    const requests = inputs.map((input) => ({ input }));
+    const caller = await confirmUnlessOneWrite(deps, requests, given);
     const jobs = (await buildNewJobs(deps, inputs, caller.by)).map(orThrow);
     const items = jobs.map((job, index) => toPendingJob(inputs[index] as JobRequest, job));
     const transactions = groupByTransaction(items, caller, () => digestJobs(items));
     await admitRequest(deps, { items, listGroups: () => transactions.flat() }, caller.signal);
-    await writeJobs(transactions, caller.signal);
+    await writeJobs(transactions, caller);
     const accepted = items.map((item) => orThrow(getResult(item)));
     const views = await loadJobViews(deps.etcd, accepted, caller.signal);
     return accepted.map(({ id, created }) => {

@@ -75,6 +75,8 @@ export type JobsEngine = {
   readonly findProject: (name: string) => BudgetedProject;
   /** Returns the ID of a job class, and creates its record if needed. `only` holds the restrictions of the class. */
   readonly queueId: (queue: string, only?: Partial<Omit<JobClass, 'queue'>>) => Promise<string>;
+  /** Returns true if this replica has already created the class of a kind for external workers. */
+  readonly hasClass: (queue: string, kind: string) => boolean;
   /** Runs the worker until `stop` aborts, then releases its jobs and resolves. Never rejects. */
   readonly work: (stop: WorkPass) => Promise<void>;
   /** Like `work`, but runs only job kinds that access nothing outside the cluster. */
@@ -178,6 +180,7 @@ export const createJobsEngine = (deps: EngineDeps, options: EngineOptions): Jobs
     findProject,
     queueId: (queue, { kind = null, replica: target = null, project, isLong } = {}) =>
       classIds.get({ queue, kind, replica: target, project, isLong }),
+    hasClass: (queue, kind) => classIds.has({ queue, kind, replica: null }),
     work: async (stop) => {
       const hasLongKinds = [...kinds.keys()].some((kind) => builtInRule(kind)?.isLong);
       const pausable = new Map([...kinds].map(([name, kind]) => [name, toPausable(kind, deps.isPaused)]));

@@ -19,7 +19,7 @@ import {
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { requireCreateJob } from '@quorate/core/jobs/job-access';
 import * as z from 'zod';
-import type { Actor } from '../../../platform/rpc/actor';
+import type { Actor, UnconfirmedAccess } from '../../../platform/rpc/actor';
 import { toInputError } from '../../../platform/rpc/input-error';
 import { auditAccessDenied, getCallerIdentity } from '../../../platform/rpc/mutation-middleware';
 import { countJobWrites, operatorProcedure } from '../../../platform/rpc/procedures';
@@ -60,6 +60,7 @@ export const enqueueJob = operatorProcedure
       tag: 'jobs',
     },
     record: 'never',
+    confirmsAccess: true,
   })
   .input(z.compile(EnqueueJobSchema.strict()))
   .output(z.compile(EnqueuedSchema))
@@ -101,6 +102,7 @@ export const enqueueBatch = operatorProcedure
     },
     record: 'never',
     writes: countJobWrites,
+    confirmsAccess: true,
   })
   .input(EnqueueBatchInputSchema.strict())
   .output(z.compile(EnqueueBatchOutputSchema))
@@ -147,16 +149,22 @@ const auditDeniedKinds = ({ ctx, path }: EnqueueCall, jobs: readonly { readonly 
     error,
   });
 
-type CallerContext = { readonly actor: Actor; readonly idempotencyKey: string | null; readonly closing: AbortSignal };
+type CallerContext = {
+  readonly actor: Actor;
+  readonly idempotencyKey: string | null;
+  readonly closing: AbortSignal;
+  readonly unconfirmedAccess?: UnconfirmedAccess | undefined;
+};
 
 const toEnqueueCaller = (
-  { actor, idempotencyKey, closing }: CallerContext,
+  { actor, idempotencyKey, closing, unconfirmedAccess }: CallerContext,
   signal: AbortSignal | undefined,
 ): EnqueueCaller => ({
   by: actor.name,
   identity: getCallerIdentity({ actor }),
   idempotencyKey,
   signal: signal ?? closing,
+  access: unconfirmedAccess,
 });
 
 const withLinks = ({ job, isNew }: { readonly job: Job; readonly isNew: boolean }) => ({

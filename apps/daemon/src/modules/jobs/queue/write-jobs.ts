@@ -6,6 +6,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { getRecordKeyKind, type RecordLeases } from '../../../platform/idempotency/retention';
+import type { UnconfirmedAccess } from '../../../platform/rpc/actor';
 import { keys } from '../../../platform/store/keys';
 import { ENQUEUE_OPS_MAX, type KeyGuard } from '../lifecycle/enqueue';
 import { createCostEstimator, type NewJob } from '../lifecycle/page-drafts';
@@ -23,7 +24,7 @@ import type { SpaceCheck } from './space-check';
 export type AcceptDeps = {
   readonly engine: Pick<
     JobsEngine,
-    'backlog' | 'enqueuer' | 'generation' | 'kinds' | 'queueId' | 'dependents' | 'vault'
+    'backlog' | 'enqueuer' | 'generation' | 'hasClass' | 'kinds' | 'queueId' | 'dependents' | 'vault'
   >;
   readonly etcd: JobsEtcd;
   readonly clock: Pick<Clock, 'now'>;
@@ -53,6 +54,8 @@ type Round = {
   readonly holders: Map<string, string>;
   /** Set if the request may not create jobs. */
   readonly backlogError: AppError | null;
+  /** Set until the caller's access has been confirmed. */
+  access: UnconfirmedAccess | undefined;
 };
 
 /** The maximum number of rejected writes after which the conflicting keys had already disappeared. */
@@ -131,12 +134,15 @@ export const admitRequest = async (
 export const createWriteJobs = (deps: AcceptDeps) => {
   // A read costs less than a rejected write, so unique keys are read first for as long as requests contain duplicates.
   let expectsDuplicates = false;
-  return async (transactions: readonly (readonly JobGroup[])[], signal: AbortSignal): Promise<void> => {
+  return async (
+    transactions: readonly (readonly JobGroup[])[],
+    { signal, access }: { readonly signal: AbortSignal; readonly access?: UnconfirmedAccess | undefined },
+  ): Promise<void> => {
     const jobs = transactions.flat().flatMap(({ items }) => items.map(({ job }) => job));
     // The backlog is checked once, because the request's first transaction could otherwise reject its later ones.
     const backlogError = await deps.engine.backlog.check(jobs);
     const write = async (groups: readonly JobGroup[]): Promise<void> => {
-      const round: Round = { groups, holders: new Map(), backlogError };
+      const round: Round = { groups, holders: new Map(), backlogError, access };
       const hasUniqueKeys = groups.some(({ items }) => items.some(({ uniqueEtcdKey }) => uniqueEtcdKey !== null));
       if (hasUniqueKeys && expectsDuplicates) await readExisting(deps, round, signal);
       await writeUntilSettled(deps, round, signal);
@@ -157,7 +163,12 @@ const writeUntilSettled = async (deps: AcceptDeps, round: Round, signal: AbortSi
   for (let next = withoutSettled(round); next.groups.length > 0; next = withoutSettled(round)) {
     const problem = await tryWrite(deps, next, signal);
     const rest = withoutSettled(round);
-    if (rest.groups.length === 0 || (await readExisting(deps, rest, signal))) continue;
+    if (rest.groups.length === 0) return;
+    if (problem === null) {
+      await round.access?.confirm();
+      round.access = undefined;
+    }
+    if (await readExisting(deps, rest, signal)) continue;
     // The request fails as a whole, so that the client waits and sends it again.
     if (problem?.code === 'JOB_BACKLOG_FULL') throw problem;
     tries += 1;
@@ -205,6 +216,7 @@ const tryWrite = async (deps: AcceptDeps, round: Round, signal: AbortSignal): Pr
   for (const name of plan.names) leases.set(name, await deps.leases.take(getRecordKeyKind(name)));
   const guard: KeyGuard = {
     absentKeys: [...[...plan.names].map(keys.jobs.idempotencyKey), ...plan.newKeys.keys()],
+    conditions: round.access?.compares,
     ops: (ids) => [
       ...plan.planned.flatMap(({ idempotency, items }) => {
         if (idempotency === null) return [];

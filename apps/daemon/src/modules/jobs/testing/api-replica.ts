@@ -10,6 +10,7 @@ import { expect, onTestFinished } from 'vitest';
 import { appRouter } from '../../../api/router';
 import { actor } from '../../../api/testing/actor';
 import { withMiddleware } from '../../../api/testing/with-middleware';
+import type { UnconfirmedAccess } from '../../../platform/rpc/actor';
 import type { ApiContext } from '../../../platform/rpc/init';
 import { createExternalWorkers } from '../external-workers/external-workers';
 import type { Enqueuer } from '../lifecycle/enqueue';
@@ -30,6 +31,8 @@ type ReplicaState = {
   beforeTxn: (txn: Parameters<EtcdClient['txn']>[0]) => Promise<unknown> | undefined;
   /** The number of workers that have credit for new jobs. */
   waitingRequests: number;
+  /** If set, callers are authorized without a read, and procedures get this access to confirm. */
+  unconfirmedAccess?: UnconfirmedAccess;
   readonly auditedRejections: string[];
   readonly metrics: Record<string, number>;
 };
@@ -84,6 +87,9 @@ export const startApiReplica = async (
       signal,
       canClaim,
     }),
+    authenticate: {
+      recall: (caller) => (state.unconfirmedAccess ? { actor: caller, access: state.unconfirmedAccess } : null),
+    },
     mutations: {
       recordRejection: async ({ action }) => void state.auditedRejections.push(action),
     },
