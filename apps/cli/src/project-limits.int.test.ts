@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { createApiHelpers } from '@quorate/daemon/main/testing/api-helpers';
@@ -169,7 +170,9 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
   }, 120_000);
 
   it('keeps a base image that has clones when an import exceeds the quota', async () => {
-    const create = `image create base@shop --file ${writeFile('base.raw', randomBytes(2 * MIB))} --format raw`;
+    // The file is compressed, so the quota is exceeded only when the import ends.
+    const compressed = writeFile('base.raw.gz', gzipSync(Buffer.alloc(2 * MIB, 1)));
+    const create = `image create base@shop --file ${compressed} --format raw`;
     const files = listPoolFiles();
     await run(create);
     const name = listPoolFiles().find((file) => !files.includes(file)) ?? '';

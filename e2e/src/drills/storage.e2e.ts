@@ -82,7 +82,8 @@ describe.skipIf(!hasQemu())('storage', { timeout: 240_000 }, () => {
     expect(await runCli(2, `image create guest --file ${localPath('guest.qcow2')}`)).toMatch(
       /Name +guest\nState +ready/,
     );
-    expect(JSON.parse(await runCli(1, 'file list --json')).files).toMatchObject([{ name: 'guest.image' }]);
+    await expect.poll(() => runCli(1, 'image show guest'), POLL).toContain('survives the loss of any one host');
+    expect(JSON.parse(await runCli(1, 'file list --json')).files).toEqual([]);
   });
 
   it('backs up a running VM to another node on a schedule', async () => {

@@ -52,7 +52,10 @@ const upload = async (afterExtent: (node: { offset: number }) => void = () => un
     }
   };
   const ports = { getStatus, send, onStatus: () => undefined, sleep: async () => undefined };
-  const isComplete = await uploadImport({ name: 'web', jobId: '1', readers: new Map([['disk', read]]) }, ports);
+  const isComplete = await uploadImport(
+    { router: 'vms', name: 'web', jobId: '1', parts: [{ id: 'disk', read }] },
+    ports,
+  );
   return { ...node, content: undefined, isComplete, isEqual: Buffer.compare(node.content, CONTENT) === 0 };
 };
 

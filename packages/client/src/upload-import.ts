@@ -2,7 +2,7 @@
  * Uploads the content of a VM import, for the CLI and the dashboard. The VM's node says which part and offset it needs
  * next, so an upload continues through any replica, and a later run of the client can resume it.
  */
-import type { VmImportStatus } from '@quorate/core/api/vm-import';
+import { IMPORT_CONTENT_PATHS, type ImportRouter, type VmImportStatus } from '@quorate/core/api/vm-import';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Extent, encodeExtents, getExtentEnd, omitZeros, trimExtent } from '@quorate/core/vm-import/extents';
@@ -18,7 +18,7 @@ export type ReadPart = (offset: number) => AsyncIterable<SourceExtent>;
 export type SourceExtent = Extent & { readonly release?: () => void };
 
 export type UploadImportPorts = {
-  /** Calls `vms.importStatus`. Throws AppError. */
+  /** Calls `importStatus` of the upload's router. Throws AppError. */
   readonly getStatus: () => Promise<VmImportStatus>;
   /** Sends a PUT request to the replica that responded last, and returns the response. Throws AppError. */
   readonly send: (path: string, body: readonly Uint8Array[], signal: AbortSignal) => Promise<VmImportStatus>;
@@ -26,7 +26,13 @@ export type UploadImportPorts = {
   /** Waits, and throws if the upload is canceled. */
   readonly sleep: (ms: number) => Promise<void>;
 };
-type Upload = { readonly name: string; readonly jobId: string; readonly readers: ReadonlyMap<string, ReadPart> };
+/** `router` tells whether a VM or an image is imported, and `name` is its full name. */
+export type Upload = {
+  readonly router: ImportRouter;
+  readonly name: string;
+  readonly jobId: string;
+  readonly parts: readonly { readonly id: string; readonly read: ReadPart }[];
+};
 /** The bytes of a part from `start` to `end`, of which `extents` are not zero. They are views of `sources`. */
 type Batch = {
   readonly start: number;
@@ -48,11 +54,12 @@ const MAX_REJECTIONS = 3;
 /**
  * Uploads parts until the node has all of them or the job has ended. The job's result tells whether the import worked.
  *
- * @returns False if the job has ended before the client saw that the node has all parts.
+ * @returns False if the job has ended before the client saw that the node has all parts, as it always does for an image.
  * @throws The errors of the readers, the cluster's rejection, or the last error if the cluster stays unavailable.
  */
-export const uploadImport = async ({ name, jobId, readers }: Upload, ports: UploadImportPorts): Promise<boolean> => {
-  const cursor = createCursor(readers);
+export const uploadImport = async (upload: Upload, ports: UploadImportPorts): Promise<boolean> => {
+  const { jobId } = upload;
+  const cursor = createCursor(upload.parts);
   const tolerate = createFailureFilter();
   let status: VmImportStatus | null = null;
   try {
@@ -65,7 +72,7 @@ export const uploadImport = async ({ name, jobId, readers }: Upload, ports: Uplo
       if (position?.state === 'receiving') {
         const { part, offset }: Pick<UploadRange, 'offset' | 'part'> = position;
         const batch = await cursor.seek(part, offset);
-        const path = toUploadPath(name, { jobId, part, offset, isLast: batch.isLast });
+        const path = toUploadPath(upload, { jobId, part, offset, isLast: batch.isLast });
         const timeout = AbortSignal.timeout(SEND_TIMEOUT_MS);
         status = await ports
           .send(path, encodeBatch(batch, offset), timeout)
@@ -84,8 +91,8 @@ export const uploadImport = async ({ name, jobId, readers }: Upload, ports: Uplo
 const timeoutError = (): AppError =>
   new AppError('TIMEOUT', { message: 'the replica did not accept the data in time' });
 
-const toUploadPath = (name: string, { jobId, part, offset, isLast }: UploadRange): string =>
-  `/v1/vm-imports/${name}/content?${new URLSearchParams({ jobId, part, offset: `${offset}`, isLast: `${isLast}` })}`;
+const toUploadPath = ({ router, name }: Upload, { jobId, part, offset, isLast }: UploadRange): string =>
+  `${IMPORT_CONTENT_PATHS[router].replace('{name}', name)}?${new URLSearchParams({ jobId, part, offset: `${offset}`, isLast: `${isLast}` })}`;
 
 const encodeBatch = ({ extents, end }: Batch, offset: number): Uint8Array[] => {
   const remaining = extents.filter((extent) => getExtentEnd(extent) > offset);
@@ -119,7 +126,7 @@ const createFailureFilter = () => {
 };
 
 /** Follows the node's position through the parts. A reader is opened again only if the node has moved elsewhere. */
-const createCursor = (readers: Upload['readers']) => {
+const createCursor = (parts: Upload['parts']) => {
   let current: { part: string; batches: AsyncGenerator<Batch>; batch: Batch; next: Promise<Batch> } | null = null;
   let previousPosition = '';
   let hasAdvanced = false;
@@ -135,7 +142,7 @@ const createCursor = (readers: Upload['readers']) => {
     hasAdvanced = previousPosition !== `${part} ${offset}`;
     previousPosition = `${part} ${offset}`;
     if (current?.part !== part || offset < current.batch.start || offset > current.batch.end) {
-      const read = readers.get(part);
+      const read = parts.find(({ id }) => id === part)?.read;
       if (read === undefined) throw new AppError('CONFLICT', { message: `the source has no part ${part}` });
       close();
       const batches = readBatches(read, offset);

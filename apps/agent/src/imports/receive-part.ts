@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
-import { type Extent, getExtentEnd } from '@quorate/core/vm-import/extents';
+import { type Extent, fillGaps, generateZeros, getExtentEnd } from '@quorate/core/vm-import/extents';
 import { openVma } from '@quorate/core/vm-import/vma';
 import type { Md5, VmaHeader } from '@quorate/core/vm-import/vma-header';
 import type { ImportTarget, PlannedPart } from '@quorate/core/vms/vm-import-calls';
@@ -14,7 +14,7 @@ import { detectCompression, requireLength } from '@quorate/qemu/import/formats';
 import { openImageTools } from '@quorate/qemu/import/image-tools';
 import { convertDisk } from '../pools/image-import';
 import type { PartContext } from './deps';
-import { createDisks, fillGaps, generateZeros, writeTemporaryFile } from './writers';
+import { createDisks, writeTemporaryFile } from './writers';
 
 type Extents = AsyncIterable<Extent>;
 type Part = PlannedPart & { readonly extents: Extents };

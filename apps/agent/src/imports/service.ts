@@ -17,16 +17,16 @@ import { openImageTools } from '@quorate/qemu/import/image-tools';
 import { LOCAL_POOL_LOCATION } from '../backups/deps';
 import type { AgentContext } from '../context';
 import { withWriteLimit } from '../pools/driver';
+import { createInbox } from '../pools/inbox';
 import type { ImportDeps, PartContext } from './deps';
 import { type FirmwareResults, openFirmwareResults } from './firmware-results';
-import { createInbox } from './inbox';
 import { receivePart } from './receive-part';
 
 type ServiceContext = Pick<AgentContext, 'dir' | 'handle' | 'searchPath' | 'serve' | 'signal'>;
 type Context = ImportDeps &
   Pick<PartContext, 'scratch' | 'searchPath' | 'signal'> & { readonly results: FirmwareResults };
 
-/** Registers the calls of `vmImportCalls` and the stream for uploads. */
+/** Registers the calls of `vmImportCalls` and the stream for uploads, which also serve the uploads of images. */
 export const startImportService = async (agent: ServiceContext, deps: ImportDeps): Promise<void> => {
   const { handle, serve, searchPath } = agent;
   const scratch = join(agent.dir, 'imports');
@@ -45,9 +45,10 @@ export const startImportService = async (agent: ServiceContext, deps: ImportDeps
       throw error;
     });
   });
+  const findReceiver = (jobId: string) => imports.get(jobId) ?? deps.pools.imageUploads.get(jobId);
   handle(
     vmImportCalls.position,
-    async ({ jobId }) => imports.get(jobId)?.getPosition() ?? { state: 'waiting' as const },
+    async ({ jobId }) => findReceiver(jobId)?.getPosition() ?? { state: 'waiting' as const },
   );
   handle(vmImportCalls.discard, async ({ jobId }, { signal }) => {
     await raceAbort(Promise.resolve(imports.get(jobId)?.stop()), signal);
@@ -59,7 +60,7 @@ export const startImportService = async (agent: ServiceContext, deps: ImportDeps
     content: (await decompressStart({ ...context, signal }, Buffer.from(content, 'base64'))).toString('base64'),
   }));
   serve(vmImportUploadStream, async (range) => {
-    const running = imports.get(range.jobId);
+    const running = findReceiver(range.jobId);
     if (running === undefined) throw new AppError('CONFLICT', { message: 'the import does not expect data now' });
     return running.accept(range);
   });

@@ -1,6 +1,6 @@
 /** Writes the extents of an import to temporary files and to new disks, with a fixed amount of memory. */
 
-import { type Extent, getExtentEnd } from '@quorate/core/vm-import/extents';
+import { type Extent, generateZeros, getExtentEnd } from '@quorate/core/vm-import/extents';
 import type { ImportTarget } from '@quorate/core/vms/vm-import-calls';
 import { open } from '@quorate/kit/isolated-fs';
 import { withDiskServer } from '@quorate/qemu/backup/disk-server';
@@ -18,21 +18,6 @@ const BUFFER_BYTES = 2 ** 20;
 const CLUSTER_BYTES = 65_536;
 /** Guests fill the same pool during an import, so the free space is checked for this many bytes at a time. */
 const CLAIM_BYTES = 32 * 2 ** 20;
-const ZEROS = new Uint8Array(CLUSTER_BYTES);
-
-/** Returns the content of extents as one stream, with zeros in the gaps. */
-export async function* fillGaps(extents: AsyncIterable<Extent>): AsyncGenerator<Uint8Array> {
-  let position = 0;
-  for await (const extent of extents) {
-    yield* generateZeros(extent.offset - position);
-    if (extent.data.length > 0) yield extent.data;
-    position = getExtentEnd(extent);
-  }
-}
-
-export function* generateZeros(bytes: number): Generator<Uint8Array> {
-  for (let remaining = bytes; remaining > 0; remaining -= ZEROS.length) yield ZEROS.subarray(0, remaining);
-}
 
 /**
  * Joins adjacent extents into large writes. A gap that contains no whole cluster is filled with zeros, because its

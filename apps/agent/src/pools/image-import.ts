@@ -8,6 +8,8 @@ import { createHash } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { addAbortSignal } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
+import { IMAGE_PART } from '@quorate/core/api/images';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import {
   baseImageName,
@@ -17,13 +19,15 @@ import {
   imageImportStream,
 } from '@quorate/core/storage/image-calls';
 import { formatBytes } from '@quorate/core/text/format';
+import { fillGaps } from '@quorate/core/vm-import/extents';
 import type { ImageFormat } from '@quorate/core/vms/image';
 import { readQcow2Header } from '@quorate/core/vms/image-header';
 import type { PoolLocation, Volume } from '@quorate/core/vms/vm';
+import { IMPORT_IDLE_TIMEOUT_MS } from '@quorate/core/vms/vm-import-calls';
 import { readBlocks } from '@quorate/kit/blocks';
 import { createExternalGate } from '@quorate/kit/external-gate';
 import { hashFile } from '@quorate/kit/hash-file';
-import { chmod, open, rename, truncate } from '@quorate/kit/isolated-fs';
+import { chmod, open, rename, truncate, utimes } from '@quorate/kit/isolated-fs';
 import { openDownload } from '@quorate/kit/outgoing-request';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
@@ -36,6 +40,7 @@ import { type ImageTools, openImageTools } from '@quorate/qemu/import/image-tool
 import type { AgentContext } from '../context';
 import { type PoolDriver, requireIdleVolume, type Workspace, withWriteLimit } from './driver';
 import { type Charge, type createImportLimiter, withImageFile, writeSparseFile } from './import-files';
+import { createInbox, type Inbox } from './inbox';
 import { createDuplex } from './streams';
 
 type ImportDeps = {
@@ -45,9 +50,11 @@ type ImportDeps = {
   readonly proxySettings: ProxySettings;
   readonly withImportLimit: ReturnType<typeof createImportLimiter>;
 };
+type Upload = Pick<Inbox, 'accept' | 'getPosition'> & { readonly stop: (reason: AppError) => void };
 /** One import. Each step replaces the file at `path` with its result. */
 type Import = ImportDeps &
   ImportRequest & {
+    readonly uploads: Map<string, Upload>;
     readonly workspace: Workspace;
     readonly charge: Charge;
     readonly path: string;
@@ -56,15 +63,20 @@ type Import = ImportDeps &
   };
 /** The part of an import that the conversion needs. */
 type Conversion = Pick<Import, 'charge' | 'declaredFormat' | 'name' | 'path' | 'report' | 'workspace'>;
-type Content = { readonly sizeBytes: number; readonly content: AsyncIterable<Buffer> };
+type Content = { readonly sizeBytes: number; readonly content: AsyncIterable<Uint8Array> };
 
 /** Zeros use no space in a sparse file, so the free space alone does not limit the output of a decompressor. */
 const MAX_DECOMPRESSED_BYTES = 2 * 2 ** 40;
 /** The space that a qcow2 file may need for metadata, in addition to an estimate of its size. */
 const METADATA_MARGIN = { bytes: 4 * 2 ** 20, fraction: 0.01 };
 
-export const registerImageImport = ({ serve }: Pick<AgentContext, 'serve'>, deps: ImportDeps): void => {
+/** Registers the stream. Returns the imports that are waiting for the upload of a client, by the ID of their job. */
+export const registerImageImport = (
+  { serve }: Pick<AgentContext, 'serve'>,
+  deps: ImportDeps,
+): ReadonlyMap<string, Upload> => {
   const { withImportLimit } = deps;
+  const uploads = new Map<string, Upload>();
   serve(imageImportStream, async (request, linkSignal) => {
     const { stream, input, output } = createDuplex();
     const closed = new AbortController();
@@ -78,7 +90,7 @@ export const registerImageImport = ({ serve }: Pick<AgentContext, 'serve'>, deps
       lastReport = `${label} ${percent}`;
     };
     const run = async (scope: Pick<Import, 'charge' | 'signal' | 'workspace'>): Promise<ImportedImage> => {
-      const task = { ...deps, ...request, ...scope, path: join(scope.workspace.dir, 'image'), report };
+      const task = { ...deps, ...request, ...scope, uploads, path: join(scope.workspace.dir, 'image'), report };
       const sourceSha256 = await storeSource(task, addAbortSignal(signal, input));
       const tools = await openImageTools({ searchPath: deps.searchPath, sample: task.path }, task.signal);
       send({ kind: 'note', text: `confinement of the image tools: ${tools.confinement}` });
@@ -103,6 +115,7 @@ export const registerImageImport = ({ serve }: Pick<AgentContext, 'serve'>, deps
       });
     return stream;
   });
+  return uploads;
 };
 
 const withMargin = (bytes: number): number => Math.ceil(bytes * (1 + METADATA_MARGIN.fraction)) + METADATA_MARGIN.bytes;
@@ -111,6 +124,7 @@ const withMargin = (bytes: number): number => Math.ceil(bytes * (1 + METADATA_MA
 const storeSource = async (task: Import, input: Readable): Promise<string> => {
   const { source } = task;
   if (source.kind === 'disk') return mergeDisk(task, source.volume);
+  if (source.kind === 'upload') return receiveUpload(task, source);
   if (source.kind === 'stream')
     return receiveVerified(task, { sizeBytes: source.sizeBytes, content: readBlocks(input) }, 'receiving the image');
   // A replica requests a download only while its own gate is open, and closes the stream when its gate closes.
@@ -124,13 +138,46 @@ const storeSource = async (task: Import, input: Readable): Promise<string> => {
   }
 };
 
+/** The position never becomes `received`, so the client stays until the job ends, and can send the file again. */
+const receiveUpload = async (task: Import, { jobId, sizeBytes }: { jobId: string; sizeBytes: number }) => {
+  const { uploads, workspace } = task;
+  const stopped = new AbortController();
+  const signal = AbortSignal.any([task.signal, stopped.signal]);
+  const stop = (reason: AppError): void => stopped.abort(reason);
+  const inbox = createInbox({ idleTimeoutMs: IMPORT_IDLE_TIMEOUT_MS, onIdle: stop }, signal);
+  const accept: Upload['accept'] = (range) => {
+    // The sweep of a shared pool deletes temporary files by their age.
+    utimes(workspace.dir, new Date(), new Date()).catch(() => undefined);
+    return inbox.accept(range);
+  };
+  const upload = { accept, stop, getPosition: inbox.getPosition };
+  uploads.get(jobId)?.stop(new AppError('NODE_UNREACHABLE', { message: 'another attempt has taken over the upload' }));
+  uploads.set(jobId, upload);
+  const read = async function* (): AsyncGenerator<Uint8Array> {
+    for await (const chunk of fillGaps(inbox.read({ id: IMAGE_PART, format: null, sizeBytes }, false))) {
+      yield chunk;
+      // A hole can have terabytes, and the agent must keep renewing its HA leases in the meantime.
+      await setImmediate();
+      signal.throwIfAborted();
+    }
+  };
+  try {
+    task.report('waiting for the upload');
+    return await receiveVerified(task, { sizeBytes, content: read() }, 'receiving the image');
+  } finally {
+    if (uploads.get(jobId) === upload) uploads.delete(jobId);
+    stop(new AppError('CANCELLED', { message: 'the upload has ended' }));
+  }
+};
+
 const receiveVerified = async (task: Import, { sizeBytes, content }: Content, label: string): Promise<string> => {
-  const { name, workspace } = task;
+  const { name, source, workspace } = task;
   if (sizeBytes === 0) throw invalidImageError(name, 'is empty');
-  await workspace.claim(sizeBytes);
+  // A client must not reserve the pool's space with a size that it never sends.
+  if (source.kind !== 'upload') await workspace.claim(sizeBytes);
   const sha256 = createHash('sha256');
   const sha512 = task.sha512 === null ? null : createHash('sha512');
-  const hashed = async function* (): AsyncGenerator<Buffer> {
+  const hashed = async function* (): AsyncGenerator<Uint8Array> {
     let received = 0;
     for await (const chunk of content) {
       sha256.update(chunk);
@@ -138,9 +185,11 @@ const receiveVerified = async (task: Import, { sizeBytes, content }: Content, la
       received += chunk.length;
       task.report(label, Math.min(100, Math.floor((100 * received) / sizeBytes)));
       yield chunk;
-      if (received >= sizeBytes) return;
+      // The replica keeps its stream open for the response.
+      if (received >= sizeBytes && source.kind === 'stream') return;
     }
-    throw new AppError('NODE_UNREACHABLE', { message: `the transfer of image ${name} was interrupted` });
+    if (received < sizeBytes)
+      throw new AppError('NODE_UNREACHABLE', { message: `the transfer of image ${name} was interrupted` });
   };
   await writeSparseFile(task, task.path, hashed());
   const digest = sha256.digest('hex');

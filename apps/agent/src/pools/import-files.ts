@@ -49,7 +49,7 @@ export const createImportLimiter = () => {
 export const writeSparseFile = async (
   { workspace: { claim }, charge }: { readonly workspace: Workspace; readonly charge: Charge },
   path: string,
-  content: AsyncIterable<Buffer>,
+  content: AsyncIterable<Uint8Array>,
 ): Promise<void> => {
   const file = await open(path, 'wx');
   const buffer = Buffer.alloc(BUFFER_BYTES);
@@ -81,9 +81,10 @@ export const writeSparseFile = async (
   try {
     for await (const chunk of content)
       for (let offset = 0; offset < chunk.length; ) {
-        const copied = chunk.copy(buffer, filled, offset);
-        offset += copied;
-        filled += copied;
+        const piece = chunk.subarray(offset, offset + BUFFER_BYTES - filled);
+        buffer.set(piece, filled);
+        offset += piece.length;
+        filled += piece.length;
         if (filled === BUFFER_BYTES) await flush();
       }
     await flush();

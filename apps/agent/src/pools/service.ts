@@ -76,7 +76,8 @@ export const createPoolService = (
   registerVolumeStreams(context, { ...deps, requireIdle });
   registerImageBackups(context, deps);
   const withImportLimit = createImportLimiter();
-  registerImageImport(context, { ...deps, searchPath: context.searchPath, proxySettings, withImportLimit });
+  const { searchPath } = context;
+  const imageUploads = registerImageImport(context, { ...deps, searchPath, proxySettings, withImportLimit });
   context.handle(volumeCalls.create, async ({ volume, sizeBytes, base }, { signal }) => {
     await getDriver(volume.pool).createDisk({ ...volume, sizeBytes, base }, signal);
     return {};
@@ -118,6 +119,7 @@ export const createPoolService = (
     createHeartbeats: drivers.createHeartbeats,
     watch,
     withImportLimit,
+    imageUploads,
     locate: (volume: Volume) => getDriver(volume.pool).locate(volume),
     /**
      * Creates a volume, unless it exists, from what `fill` writes to the given path. Throws `POOL_FULL` or

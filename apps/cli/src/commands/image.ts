@@ -1,9 +1,17 @@
 // Implements `quorate image`, which imports, lists and deletes the disk and ISO images that VMs are created from.
 
-import { NamedFileSchema } from '@quorate/core/api/files';
-import { CopyImageInputSchema, type Image, ImageTaskSchema, imageFileName, imageKind } from '@quorate/core/api/images';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { toFullName } from '@quorate/core/resources/names';
+import { hash } from 'node:crypto';
+import {
+  CopyImageInputSchema,
+  IMAGE_PART,
+  type Image,
+  type ImageTask,
+  ImageTaskSchema,
+  ImportImageInputSchema,
+  imageKind,
+  REDUNDANT_CONDITION,
+} from '@quorate/core/api/images';
+import { AppError } from '@quorate/core/errors/app-error';
 import {
   type ImageDefaults,
   ImageDefaultsSchema,
@@ -12,19 +20,22 @@ import {
 } from '@quorate/core/vms/image';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
+import type * as z from 'zod';
+import type { QuorateClient } from '../client';
+import { openLocalFile } from '../import-sources/local-file';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 import { formatBytes } from '../view/format';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
+import { createProgressDisplay } from '../view/progress';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
 import { confirm, defineCommand, printResult, validateInput } from './command';
-import { uploadFile } from './file';
 import { imageCatalogCommand, imageFetchCommand } from './image-catalog';
+import { uploadSource } from './import-upload';
 import { withLabelOptions } from './labels';
-import { getCurrentProject } from './project-names';
 import { defineResourceCommand } from './resource-commands';
 import { getResource, updateResource } from './resource-requests';
-import { followTask, NO_WAIT_OPTION, printUnverifiedUpload, type TaskOptions, YES_OPTION } from './vm-task';
+import { followTask, NO_WAIT_OPTION, type TaskOptions, YES_OPTION } from './vm-task';
 
 type CreateOptions = TaskOptions &
   Partial<Record<'file' | 'clusterFile' | 'url' | 'vm' | 'disk' | 'sha256' | 'sha512' | 'node' | 'pool', string>> &
@@ -43,7 +54,7 @@ const formatSize = (amount: number | null): string => (amount === null ? '-' : f
 const formatSource = ({ metadata, spec, status }: Image): string => {
   if (metadata.isBuiltIn) return 'built in';
   if (spec.vm !== undefined) return `VM ${spec.vm}`;
-  return sanitizeLine(spec.url ?? status.file ?? 'part of an uploaded file');
+  return sanitizeLine(spec.url ?? status.file ?? 'uploaded file');
 };
 const formatDefaults = (defaults: ImageDefaults = {}): string | null =>
   Object.entries(defaults)
@@ -56,6 +67,7 @@ const formatImage = (image: Image): string => {
     ['Name', image.metadata.fullName],
     ...getLabelLines(image),
     ['State', status.phase],
+    ['Redundancy', status.conditions.find(({ type }) => type === REDUNDANT_CONDITION)?.message ?? null],
     ['Public', status.isPublic ? 'yes' : 'no'],
     ['Format', status.format],
     ['Size', status.sizeBytes === null ? null : formatBytes(status.sizeBytes)],
@@ -96,13 +108,12 @@ const createImage = async (
       message: 'an image requires exactly one source',
       hint: 'Use --file, --cluster-file, --vm, or --url together with --sha256 or --sha512.',
     });
-  const uploadName = imageFileName(name);
   validateInput(imageKind.namedSchema, { name }, 'image create');
   const defaults = Object.entries({ arch, firmware, profile, user }).filter(([, value]) => value !== undefined);
   const spec = {
-    ...{ url, vm, format, node, pool },
-    file: localFile === undefined ? clusterFile : uploadName,
-    disk: disk === undefined ? undefined : Number(disk),
+    ...{ format, node, pool },
+    ...(localFile === undefined && { url, vm, file: clusterFile }),
+    ...(disk !== undefined && { disk: Number(disk) }),
     sha256: sha256?.toLowerCase(),
     sha512: sha512?.toLowerCase(),
     ...(rest.public && { isPublic: true }),
@@ -110,34 +121,32 @@ const createImage = async (
   };
   const input = validateInput(imageKind.createSchema, { metadata: { name }, spec }, 'image create');
   const client = await session.connect();
-  if (localFile !== undefined) {
-    const fullName = toFullName(name, await getCurrentProject(client), 'image');
-    // Check for a name conflict now, so that the command does not fail after uploading gigabytes.
-    const { items } = await client.request(imageKind.listSchema, (api, call) => api.images.list.query({}, call));
-    if (items.some(({ metadata, status }) => metadata.fullName === fullName && status.phase === 'ready'))
-      throw new AppError('CONFLICT', {
-        message: `image ${name} already exists`,
-        hint: 'Choose a different name, or delete the existing image and retry.',
-      });
-    await uploadFile(session, client, { file: localFile, name: uploadName });
-  }
-  const task = await client
-    .request(ImageTaskSchema, (api, callOptions) => api.images.create.mutate(input, callOptions))
-    .catch(async (error: unknown) => {
-      // The request may still be applied, and the import would then need the uploaded file.
-      if (isAppError(error, 'OUTCOME_UNKNOWN')) throw error;
-      // Clean up the uploaded file. The cluster rejects the deletion if an image uses the file after all.
-      if (localFile !== undefined)
-        await client
-          .request(NamedFileSchema, (api, callOptions) => api.files.delete.mutate({ name: uploadName }, callOptions))
-          .catch(() => undefined);
-      throw error;
-    });
-  if (!wait && localFile !== undefined) return printUnverifiedUpload(session, task);
+  const task =
+    localFile === undefined
+      ? await client.request(ImageTaskSchema, (api, callOptions) => api.images.create.mutate(input, callOptions))
+      : await uploadImage(session, client, { path: localFile, metadata: { name }, spec });
   if (!wait) return printResult(session, task, () => `${task.jobId}\n`);
   await followTask(session, client, task.jobId);
   const image = await getResource(session, imageKind, name);
   printResult(session, image, () => formatImage(image));
+};
+
+/** Starts or resumes the import of a local file, and returns when its job has succeeded. */
+const uploadImage = async (
+  session: Session,
+  client: QuorateClient,
+  { path, ...request }: Omit<z.input<typeof ImportImageInputSchema>, 'upload'> & { readonly path: string },
+): Promise<ImageTask> => {
+  const { sizeBytes, version, readPart } = await openLocalFile(path, 'Check the path and the permissions of the file.');
+  const resumeKey = version === null ? undefined : hash('sha256', JSON.stringify([version, request]));
+  const input = validateInput(ImportImageInputSchema, { ...request, upload: { sizeBytes, resumeKey } }, path);
+  const task = await client.request(ImageTaskSchema, (api, callOptions) =>
+    api.images.import.mutate(input, callOptions),
+  );
+  const parts = [{ id: IMAGE_PART, read: (from: number) => readPart({ offset: 0, length: sizeBytes }, from) }];
+  const display = createProgressDisplay(session.terminal);
+  await uploadSource(session, client, { router: 'images', task, source: { parts, version }, display });
+  return task;
 };
 
 const defaultOption = (field: 'arch' | 'firmware' | 'profile', description: string): Option =>
@@ -154,7 +163,7 @@ const createCommand: CommandFactory = (run) =>
     ],
   )
     .argument('<name>', 'name of the new image')
-    .option('--file <path>', 'local file to upload')
+    .option('--file <path>', 'local file to upload; the command then always waits for the import')
     .option(
       '--cluster-file <name>',
       'use a file that is already in the cluster (see "quorate file list"); deleting the image does not delete the file',

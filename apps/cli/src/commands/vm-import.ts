@@ -27,11 +27,11 @@ import { formatBytes } from '../view/format';
 import { createProgressDisplay } from '../view/progress';
 import { formatImportPlan } from '../view/vm-import';
 import { confirm, defineCommand, parseWholeNumber, printResult, validateInput } from './command';
+import { uploadSource } from './import-upload';
 import { getResource } from './resource-requests';
 import { defineVmChangeCommand, runChange } from './vm-change';
-import { uploadSource } from './vm-import-upload';
 import { parseSettingOptions, type SettingOptions, withSettingOptions } from './vm-setting-options';
-import { followTask, parseSize, printUnverifiedUpload, type TaskOptions } from './vm-task';
+import { followTask, parseSize, type TaskOptions } from './vm-task';
 
 type ImportOptions = TaskOptions &
   SettingOptions &
@@ -204,6 +204,17 @@ const bootTestError = ({ name, jobId }: VmTask): AppError =>
     data: { name, jobId },
   });
 
+/**
+ * Ends a command that has uploaded data with `--no-wait`. The job verifies the data, so the command's success does not
+ * show that the data is intact. The notice goes to standard error in every output format.
+ */
+const printUnverifiedUpload = (session: Session, task: Pick<VmTask, 'jobId'>): void => {
+  session.terminal.err(
+    `The upload is complete, but its verification is still pending. For the result, run "quorate job wait ${task.jobId}".\n`,
+  );
+  printResult(session, task, () => `${task.jobId}\n`);
+};
+
 const importSource = async (session: Session, client: QuorateClient, request: Request): Promise<void> => {
   const { input, source, options } = request;
   const resumed = options.dryRun ? null : await findResumable(client, input);
@@ -213,7 +224,7 @@ const importSource = async (session: Session, client: QuorateClient, request: Re
     : await previewAndStart(session, client, request);
   if (task === null) return;
   const display = createProgressDisplay(session.terminal);
-  await uploadSource(session, client, { task, source, display });
+  await uploadSource(session, client, { router: 'vms', task, source, display });
   if (!options.wait) return printUnverifiedUpload(session, describeTask(task));
   await followTask(session, client, { jobId: task.jobId, display });
   const vm = await getResource(session, vmKind, task.name);

@@ -47,17 +47,6 @@ export const runTask = async (session: Session, { request, formatSuccess, wait }
   printResult(session, task, () => `${message}\n`);
 };
 
-/**
- * Ends a command that has uploaded data with `--no-wait`. The job verifies the data, so the command's success does not
- * show that the data is intact. The notice goes to standard error in every output format.
- */
-export const printUnverifiedUpload = (session: Session, task: Pick<VmTask, 'jobId'>): void => {
-  session.terminal.err(
-    `The upload is complete, but its verification is still pending. For the result, run "quorate job wait ${task.jobId}".\n`,
-  );
-  printResult(session, task, () => `${task.jobId}\n`);
-};
-
 /** Prints the warnings of a response to standard error. JSON and YAML output contain them instead. */
 export const printWarnings = ({ terminal, isJson }: Session, { warnings = [] }: Pick<VmTask, 'warnings'>): void => {
   if (!isJson) for (const { message } of warnings) terminal.err(`Warning: ${sanitizeLine(message)}\n`);

@@ -5,6 +5,7 @@
  */
 import type { AccessRule, ProjectRole, RequiredScope } from '@quorate/core/access/role';
 import { roleAllows } from '@quorate/core/access/role-allows';
+import { IMPORT_CONTENT_PATHS } from '@quorate/core/api/vm-import';
 import { VM_BACKUP_CONTENT_PATH } from '../modules/vm-backups/file-restore-router';
 import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../modules/vms/consoles/router';
 import { HEALTH_ROUTES } from './health-routes';
@@ -16,7 +17,6 @@ import { METRICS_PATH } from './rest/metrics-exposition';
 import { OPENAPI_PATH } from './rest/openapi';
 import { type RestOperation, restOperations } from './rest/operations';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './rest/snapshot-files';
-import { VM_IMPORT_CONTENT_PATH } from './rest/vm-import-content';
 import { declaredProcedures } from './router';
 
 /** Maps each route that is not a procedure to the procedure that the route calls to check access. */
@@ -29,7 +29,8 @@ const AUTHORIZING_PROCEDURES: Readonly<Record<string, string>> = {
   [`GET ${FILE_CONTENT_PATH}`]: 'files.get',
   [`PUT ${FILE_CONTENT_PATH}`]: 'files.upload',
   [`GET ${VM_BACKUP_CONTENT_PATH}`]: 'vmBackups.download',
-  [`PUT ${VM_IMPORT_CONTENT_PATH}`]: 'vms.importStatus',
+  [`PUT ${IMPORT_CONTENT_PATHS.vms}`]: 'vms.importStatus',
+  [`PUT ${IMPORT_CONTENT_PATHS.images}`]: 'images.importStatus',
   [`GET ${CONSOLE_SOCKET_PATH}`]: 'vms.console',
   [`GET ${TUNNEL_SOCKET_PATH}`]: 'vms.tunnel',
 };

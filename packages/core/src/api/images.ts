@@ -125,6 +125,30 @@ export const imageKind = defineKind({
 });
 export type Image = ResourceOf<typeof imageKind>;
 export type CreateImageInput = z.output<typeof imageKind.createSchema>;
+/** The name of the only part in the upload of an image. */
+export const IMAGE_PART = 'image';
+export const ImageUploadSchema = z.strictObject({
+  sizeBytes: z
+    .number()
+    .int()
+    .min(1, 'the file is empty')
+    .max(2 * 2 ** 40, 'the file is larger than 2 TiB')
+    .describe('Size of the file.'),
+  resumeKey: z
+    .string()
+    .max(512)
+    .optional()
+    .describe("Identifies the file's content. While the import runs, a request with the same key returns its job."),
+});
+/** Creates an image from a file that the client then uploads. */
+export const ImportImageInputSchema = z.strictObject({
+  metadata: imageKind.createSchema.shape.metadata,
+  spec: ImageSpecSchema.omit({ file: true, url: true, vm: true, disk: true, offset: true, length: true }).default({}),
+  upload: ImageUploadSchema,
+});
+export type ImportImageInput = z.output<typeof ImportImageInputSchema>;
+/** The condition of an uploaded image that is true if the image survives the loss of any one host. */
+export const REDUNDANT_CONDITION = 'Redundant';
 export type UpdateImageInput = z.output<typeof imageKind.updateSchema>;
 export const CopyImageInputSchema = imageKind.namedSchema.extend({
   node: z.string().max(64).describe('Node that gets a copy of the image.'),

@@ -157,6 +157,12 @@ export const VmImportStatusSchema = z.object({
   progress: z.object({ message: z.string(), percent: z.number().nullable() }).nullable(),
 });
 export type VmImportStatus = z.infer<typeof VmImportStatusSchema>;
+/** The routes that take the content of an import, by the router whose `importStatus` reports its position. */
+export const IMPORT_CONTENT_PATHS = {
+  vms: '/v1/vm-imports/{name}/content',
+  images: '/v1/image-imports/{name}/content',
+} as const;
+export type ImportRouter = keyof typeof IMPORT_CONTENT_PATHS;
 
 /** The VM that an import would create. */
 export const VmImportPlanSchema = z.object({

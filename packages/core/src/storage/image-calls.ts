@@ -12,6 +12,8 @@ const ImportSourceSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('url'), url: z.string().max(2_048), allowLocal: z.boolean() }),
   /** The replica writes the `sizeBytes` bytes of the file to the stream. */
   z.object({ kind: z.literal('stream'), sizeBytes: BytesSchema }),
+  /** A client uploads the file as the part `IMAGE_PART`, with the position and the stream of `vm-import-calls.ts`. */
+  z.object({ kind: z.literal('upload'), jobId: z.string().max(64), sizeBytes: BytesSchema }),
   /** The node merges the disk of a stopped VM with the disk's base image. */
   z.object({ kind: z.literal('disk'), volume: VolumeSchema }),
 ]);

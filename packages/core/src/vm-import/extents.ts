@@ -11,6 +11,7 @@ export type Extent = { readonly offset: number; readonly data: Uint8Array };
 const HEADER_BYTES = 12;
 /** Blocks of this size that contain only zeros are omitted. It is the size of a qcow2 cluster. */
 const BLOCK_BYTES = 65_536;
+const ZEROS = new Uint8Array(BLOCK_BYTES);
 
 export const getExtentEnd = ({ offset, data }: Extent): number => offset + data.length;
 
@@ -63,6 +64,20 @@ export async function* decodeExtents(
       if (remainingBytes === 0) yield { offset, data: new Uint8Array(0) };
     }
   if (headerBytes > 0 || remainingBytes > 0) throw invalidBodyError('its last extent is incomplete');
+}
+
+/** Returns the content of extents as one stream, with zeros in the gaps. */
+export async function* fillGaps(extents: AsyncIterable<Extent>): AsyncGenerator<Uint8Array> {
+  let position = 0;
+  for await (const extent of extents) {
+    yield* generateZeros(extent.offset - position);
+    if (extent.data.length > 0) yield extent.data;
+    position = getExtentEnd(extent);
+  }
+}
+
+export function* generateZeros(bytes: number): Generator<Uint8Array> {
+  for (let remaining = bytes; remaining > 0; remaining -= ZEROS.length) yield ZEROS.subarray(0, remaining);
 }
 
 /** Returns the runs of blocks in an extent that are not entirely zero. */

@@ -23,8 +23,8 @@ import {
   sendDownload,
   toFastifyPath,
 } from './file-transfer';
+import { addImportContentRoutes } from './import-content';
 import { addVmBackupContentRoute } from './vm-backup-content';
-import { addVmImportContentRoute } from './vm-import-content';
 
 export const SNAPSHOT_FILE_PATH = '/v1/backups/{name}/file';
 export const SNAPSHOT_MANIFEST_PATH = '/v1/backups/{name}/manifest';
@@ -61,7 +61,7 @@ export const registerSnapshotFiles = async (fastify: FastifyInstance, deps: File
     );
     addFileContentRoutes(scope, deps);
     addVmBackupContentRoute(scope, deps);
-    addVmImportContentRoute(scope, deps);
+    addImportContentRoutes(scope, deps);
     done();
   });
 };

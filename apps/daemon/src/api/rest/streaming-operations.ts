@@ -4,7 +4,7 @@
  */
 import { ImportedSnapshotSchema } from '@quorate/core/api/backups';
 import { StoredFileSchema } from '@quorate/core/api/files';
-import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
+import { IMPORT_CONTENT_PATHS, type ImportRouter, VmImportStatusSchema } from '@quorate/core/api/vm-import';
 import { ManifestSchema } from '@quorate/core/cluster-backups/snapshots/manifest';
 import * as z from 'zod';
 import { VM_BACKUP_CONTENT_PATH } from '../../modules/vm-backups/file-restore-router';
@@ -12,7 +12,6 @@ import { CONSOLE_SOCKET_PATH, TUNNEL_SOCKET_PATH } from '../../modules/vms/conso
 import { FILE_CONTENT_PATH } from './file-contents';
 import { describeAccess } from './operations';
 import { SNAPSHOT_FILE_PATH, SNAPSHOT_MANIFEST_PATH } from './snapshot-files';
-import { VM_IMPORT_CONTENT_PATH } from './vm-import-content';
 
 const problem = { $ref: '#/components/responses/Problem' };
 const binary = { 'application/octet-stream': { schema: { type: 'string', format: 'binary' } } };
@@ -70,14 +69,14 @@ const vmBackupContent = {
 const toQueryParameter = (name: string, type: string, description: string) =>
   ({ name, in: 'query', required: true, description, schema: { type } }) as const;
 
-const describeImportContent = () =>
+const describeImportContent = (router: ImportRouter, summary: string) =>
   ({
-    tags: ['vms'],
+    tags: [router],
     description: `The body is a series of extents in ascending order. Each is an offset in the part (8 bytes), a length (4 bytes), both big-endian, and the data. Gaps are zeros. ${describeAccess({ access: 'operator', scope: 'vms' })}`,
-    path: VM_IMPORT_CONTENT_PATH,
+    path: IMPORT_CONTENT_PATHS[router],
     method: 'put',
-    operationId: 'vms.importContent',
-    summary: 'Upload a range of a part of a VM import through any replica',
+    operationId: `${router}.importContent`,
+    summary,
     parameters: [
       parameters[0],
       toQueryParameter('jobId', 'string', "The import's job."),
@@ -166,7 +165,8 @@ export const streamingOperations = () =>
       },
     },
     vmBackupContent,
-    describeImportContent(),
+    describeImportContent('vms', 'Upload a range of a part of a VM import through any replica'),
+    describeImportContent('images', 'Upload a range of the file of an image import through any replica'),
     {
       tags: ['vms'],
       description: `Opens a WebSocket (RFC 6455). Authenticate with a bearer token, or send the \`protocols\` returned by POST /v1/vms/{name}/console as subprotocols. ${describeAccess({ access: 'operator', scope: 'vms' })}`,

@@ -20,6 +20,8 @@ const NEUTRAL_FIELDS = [
   // These IDs are only compared with that of the named VM.
   ...['expectedId', 'replaces'],
   ...['schedule.cron', 'schedule.zone', 'labels.*', 'vms.protect.zone'],
+  // This key is only compared with that of the named image.
+  'upload.resumeKey',
   // Time ranges.
   ...['history.vm.span', 'history.vm.until'],
   // Sizes.

@@ -1,42 +1,40 @@
 'use client';
 
-// The content of the Images page: the list of disk images and ISOs, and the dialogs that add and delete them.
+// The content of the Images page: the list of disk images and ISOs, and the dialog that deletes one.
 
 import { canViewProject } from '@quorate/core/access/project-access';
-import { roleAllows } from '@quorate/core/access/role-allows';
-import { type CreateImageInput, type Image, type ImageTask, imageKind } from '@quorate/core/api/images';
+import { IMAGE_PART, type Image, type ImageTask, REDUNDANT_CONDITION } from '@quorate/core/api/images';
 import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import { Disc, Plus, Trash2 } from 'lucide-react';
-import { useEffect, useRef, useState } from 'react';
+import { Plus, Trash2 } from 'lucide-react';
+import { useState } from 'react';
 import { CellLine, MetadataMark } from '../../components/cell-parts';
 import { ComputeFailure, JobNotice, RowButton } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { FormSegmented, FormText } from '../../components/form/fields';
-import { FormDialog } from '../../components/form/form-dialog';
-import { useApiForm } from '../../components/form/use-api-form';
+import { FailureNotice } from '../../components/failure-notice';
 import { useLabelsEditor } from '../../components/labels-editor';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
-import { CreateInProject, useToFullName } from '../../components/project-components';
+import { CreateInProject } from '../../components/project-components';
 import { RelativeTime } from '../../components/time-text';
-import { UploadProgress, useUpload } from '../../components/upload';
 import { useYamlView } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
+import { toApiFailure } from '../../lib/api-failure';
 import { useComputeMutation, useImages } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { useIsMember, useProjects, useRoles } from '../../lib/project-context';
-import { findResource } from '../../lib/resources';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
-import { FileField } from '../../ui/file-field';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import type { Tone } from '../../ui/tone';
+import { AddImageDialog } from './add-image-dialog';
 import { CopyImageDialog } from './copy-image-dialog';
+import { toSourceFile } from './source-file';
+import { useImportUpload } from './use-import-upload';
 
 const PHASES = {
   ready: ['ready', 'ok'],
@@ -44,16 +42,16 @@ const PHASES = {
   deleting: ['deleting', 'info'],
   failed: ['failed', 'critical'],
 } as const satisfies Record<Image['status']['phase'], readonly [string, Tone]>;
-const SOURCES = [
-  { value: 'file', label: 'Upload a file' },
-  { value: 'url', label: 'Download from a URL' },
-] as const;
+const RESUME_HINT =
+  'To resume the upload, add the image again with the same name and file. Otherwise, cancel its import.';
 
 const COLUMNS: readonly Column<Image>[] = [
   { header: 'Name', cell: (image) => <ImageName image={image} />, sortValue: ({ metadata }) => metadata.fullName },
   {
     header: 'State',
     cell: ({ status }) => {
+      if (status.conditions.some((condition) => condition.type === REDUNDANT_CONDITION && condition.status !== 'true'))
+        return <StatusLabel tone="warning">ready, no second copy</StatusLabel>;
       const [phaseLabel, tone] = PHASES[status.phase];
       return <StatusLabel tone={tone}>{phaseLabel}</StatusLabel>;
     },
@@ -114,6 +112,13 @@ export const ImagesPanel = () => {
     run: ({ metadata, status }: Image, idempotency) =>
       api.images.update.mutate({ name: metadata.fullName, spec: { isPublic: !status.isPublic } }, idempotency),
   });
+  const upload = useImportUpload('images');
+  const onStarted = (task: ImageTask, file: File | null): void => {
+    setImportTask(task);
+    if (file === null) return;
+    const read = (from: number) => toSourceFile(file).readPart({ offset: 0, length: file.size }, from);
+    upload.mutate({ ...task, parts: [{ id: IMAGE_PART, read }] });
+  };
   const onClose = (): void => setOpenDialog(null);
   const addButton = (
     <Button
@@ -130,6 +135,14 @@ export const ImagesPanel = () => {
     <>
       {importTask && (
         <JobNotice key={importTask.jobId} jobId={importTask.jobId} title={`Importing ${importTask.name}`} />
+      )}
+      {upload.isPending && <Notice tone="info" title="Keep this browser tab open until the import is complete." />}
+      {upload.isError && (
+        <FailureNotice
+          failure={toApiFailure(upload.error)}
+          errorTitle="The upload was interrupted"
+          hint={RESUME_HINT}
+        />
       )}
       {runningJobs.map(({ name, jobId, phase }) => (
         <JobNotice key={jobId} jobId={jobId} title={`${phase === 'deleting' ? 'Deleting' : 'Importing'} ${name}`} />
@@ -158,7 +171,7 @@ export const ImagesPanel = () => {
       {copiedName && <CopyImageDialog name={copiedName} onStarted={setCopyTask} onClose={() => setCopiedName(null)} />}
       {openDialog === 'add' ? (
         <CreateInProject onClose={onClose}>
-          <AddImageDialog onStarted={setImportTask} onClose={onClose} />
+          <AddImageDialog onStarted={onStarted} onClose={onClose} />
         </CreateInProject>
       ) : (
         openDialog && <DeleteImageDialog name={openDialog.metadata.fullName} onClose={onClose} />
@@ -246,124 +259,6 @@ const ImageActions = ({ image, onTogglePublic, onCopy, onDelete }: ImageActionsP
       {yaml.dialog}
       {labels.dialog}
     </>
-  );
-};
-
-/** Suggests an image name from a file name or URL, by removing the path, the extension and any invalid characters. */
-const suggestImageName = (text: string): string =>
-  (text.split(/[?#]/)[0]?.split('/').at(-1) ?? '')
-    .toLowerCase()
-    .replace(/(\.(qcow2|img|raw|iso|vmdk|vhdx?|vdi))?(\.(gz|xz|zst))?$/, '')
-    .replaceAll(/[^a-z0-9._-]+/g, '-')
-    .replace(/^[^a-z0-9]+/, '')
-    .slice(0, 64);
-
-/** Chooses the algorithm by the length of the checksum. */
-const toChecksumField = (text: string) => {
-  const checksum = text.trim().toLowerCase();
-  return checksum.length === 128 ? { sha512: checksum } : { sha256: checksum };
-};
-
-const AddImageDialog = ({
-  onStarted,
-  onClose,
-}: {
-  readonly onStarted: (task: ImageTask) => void;
-  readonly onClose: () => void;
-}) => {
-  const api = useApi();
-  const qualify = useToFullName('image');
-  const canUseUrl = roleAllows(useRoles().role, 'operator');
-  const existingImages = useImages().data?.items.filter(({ status }) => status.phase !== 'failed') ?? [];
-  const [file, setFile] = useState<File | null>(null);
-  const { form, control, values } = useApiForm({
-    schema: imageKind.createSchema,
-    defaultValues: { source: 'file' as 'file' | 'url', url: '', checksum: '', name: '' },
-    // An uploaded file that is named after the image is deleted together with the image.
-    toInput: ({ source, name, url, checksum }) => ({
-      metadata: { name: qualify(name) },
-      spec: source === 'file' ? { file: `${qualify(name)}.image` } : { url: url.trim(), ...toChecksumField(checksum) },
-    }),
-    fields: { file: 'name', sha256: 'checksum', sha512: 'checksum' },
-    messages: {
-      checksum: 'Enter a SHA-256 or SHA-512 checksum (64 or 128 hexadecimal digits).',
-      url: 'Enter a URL that starts with https:// or http://.',
-    },
-  });
-  const { source, name } = values;
-  // The name follows the file or the URL until the user edits the name.
-  const isNameEdited = useRef(false);
-  const suggestedName = suggestImageName(source === 'url' ? values.url : (file?.name ?? ''));
-  const { setValue } = form;
-  useEffect(() => {
-    if (!isNameEdited.current) setValue('name', suggestedName);
-  }, [setValue, suggestedName]);
-  const upload = useUpload(file, () => undefined);
-  const add = useComputeMutation({
-    run: async (input: CreateImageInput, idempotency) => {
-      if (input.spec.file !== undefined) await upload.mutation.mutateAsync(input.spec.file);
-      return api.images.create.mutate(input, idempotency);
-    },
-    onSuccess: onStarted,
-  });
-  const submitBlockedReason =
-    source === 'file' && file === null
-      ? 'Choose a file first.'
-      : findResource(existingImages, qualify(name))
-        ? `An image named ${name} already exists.`
-        : null;
-  return (
-    <FormDialog
-      form={form}
-      title="Add image"
-      description="An ISO, or a disk image: qcow2, raw, VMDK, VHD, VHDX or VDI. It may be compressed."
-      verb="Add"
-      icon={Disc}
-      disabledReason={submitBlockedReason}
-      mutation={add}
-      errorTitle="Failed to add the image"
-      onSubmit={(input) => add.mutate(input, { onSuccess: onClose })}
-      onClose={onClose}
-    >
-      <fieldset disabled={add.isPending} className="flex min-w-0 flex-col gap-3">
-        <div hidden={!canUseUrl}>
-          <FormSegmented control={control} name="source" label="Source" segments={SOURCES} />
-        </div>
-        <div hidden={source !== 'file'}>
-          <FileField
-            label="File"
-            accept=""
-            hint={file ? formatBytes(file.size) : 'To resume an interrupted upload, choose the same file again.'}
-            onFile={setFile}
-          />
-        </div>
-        {source === 'url' && (
-          <>
-            <FormText control={control} name="url" label="URL" type="url" mono required />
-            <FormText
-              control={control}
-              name="checksum"
-              label="Checksum"
-              mono
-              required
-              hint="The SHA-256 or SHA-512 checksum that is published with the file."
-            />
-          </>
-        )}
-        <FormText
-          control={control}
-          name="name"
-          label="Name"
-          mono
-          required
-          autoComplete="off"
-          onValue={() => {
-            isNameEdited.current = true;
-          }}
-        />
-      </fieldset>
-      {upload.mutation.isPending && <UploadProgress {...upload.progress} />}
-    </FormDialog>
   );
 };
 

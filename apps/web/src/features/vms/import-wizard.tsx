@@ -18,7 +18,7 @@ type Step =
 /** Imports a VM from Proxmox VE, libvirt or an OVA file. The wizard holds all input, so that going back loses none. */
 export const ImportWizard = ({ onClose }: { readonly onClose: () => void }) => {
   const sourceChoice = useImportSource();
-  const upload = useImportUpload();
+  const upload = useImportUpload('vms');
   const [step, setStep] = useState<Step>({ kind: 'source' });
   const [chosen, setChosen] = useState<{ source: ImportSource; draft: ImportDraft } | null>(null);
   const showSettings = (): void => setStep({ kind: 'settings' });

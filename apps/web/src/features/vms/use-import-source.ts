@@ -4,20 +4,16 @@
 
 import { openLibvirtSource, readLibvirtDomain } from '@quorate/client/import-libvirt';
 import { openOvaSource, toArchive } from '@quorate/client/import-ova';
-import {
-  type DecompressStart,
-  type ImportSource,
-  openVmaSource,
-  type SourceFile,
-} from '@quorate/client/import-sources';
+import { type DecompressStart, type ImportSource, openVmaSource } from '@quorate/client/import-sources';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readOvaDescriptor } from '@quorate/core/ova/ova';
 import { listOvfChoices, type OvfSelection } from '@quorate/core/ova/ovf';
-import { type ByteRange, layOutTar } from '@quorate/core/ova/tar';
+import { layOutTar } from '@quorate/core/ova/tar';
 import type { LibvirtPart } from '@quorate/core/vm-import/libvirt-devices';
 import { useMutation } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useApi } from '../../lib/api-context';
+import { toSourceFile } from './source-file';
 
 export type SourceKind = 'proxmox' | 'libvirt' | 'ova';
 
@@ -30,7 +26,6 @@ type Inspection = Partial<ReturnType<typeof listOvfChoices>> & {
 };
 type Files = readonly [File, ...File[]];
 
-const CHUNK_BYTES = 4 * 2 ** 20;
 const NO_SELECTION: Selection = { partFiles: new Map() };
 
 /** Holds the choices of the wizard's first step. `open.data` is the source after `open` has succeeded. */
@@ -64,33 +59,6 @@ export const useImportSource = () => {
     select: (changes: Partial<Selection>): void => {
       open.reset();
       setSelection({ ...selection, ...changes });
-    },
-  };
-};
-
-const toSourceFile = (file: File): SourceFile & { readonly name: string } => {
-  const read = async ({ offset, length }: ByteRange): Promise<Uint8Array> => {
-    const buffer = await file
-      .slice(offset, offset + length)
-      .arrayBuffer()
-      .catch(() => null);
-    if (buffer?.byteLength === length) return new Uint8Array(buffer);
-    throw new AppError('IMPORT_SOURCE_INVALID', {
-      message: `${file.name} cannot be read, or was changed after you chose it`,
-      hint: 'Check that the file is complete and that you may read it. Then choose it again.',
-    });
-  };
-  return {
-    name: file.name,
-    path: file.name,
-    sizeBytes: file.size,
-    storedBytes: file.size,
-    read,
-    async *readPart(range, from) {
-      for (let offset = from; offset < range.length; offset += CHUNK_BYTES) {
-        const length = Math.min(CHUNK_BYTES, range.length - offset);
-        yield { offset, data: await read({ offset: range.offset + offset, length }) };
-      }
     },
   };
 };

@@ -1,13 +1,11 @@
 'use client';
 
-// Uploads the parts of a VM import from files that the user has chosen.
+// Uploads the parts of an imported VM or image from files that the user has chosen.
 
 import { toClientError } from '@quorate/client/client-error';
 import { toResponseError, unreachableError } from '@quorate/client/exchange';
-import type { ImportSource } from '@quorate/client/import-sources';
-import { type UploadImportPorts, uploadImport } from '@quorate/client/upload-import';
-import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
-import type { VmTask } from '@quorate/core/api/vms';
+import { type Upload, type UploadImportPorts, uploadImport } from '@quorate/client/upload-import';
+import { type ImportRouter, VmImportStatusSchema } from '@quorate/core/api/vm-import';
 import { tryParseJson } from '@quorate/core/text/json';
 import { useMutation } from '@tanstack/react-query';
 import { type Api, useClient } from '../../lib/api-context';
@@ -16,22 +14,23 @@ import { type Api, useClient } from '../../lib/api-context';
  * Returns the mutation that uploads a source, from the position that the node needs. The upload continues after the
  * component is unmounted, and ends with its job. Until then, the browser warns before it closes or reloads the tab.
  */
-export const useImportUpload = () => {
+export const useImportUpload = (router: ImportRouter) => {
   const client = useClient();
   return useMutation({
-    mutationFn: async ({ name, jobId, parts }: VmTask & Pick<ImportSource, 'parts'>) => {
+    mutationFn: async ({ name, jobId, parts }: Omit<Upload, 'router'>) => {
       const ports: UploadImportPorts = {
         getStatus: () =>
-          client.api.vms.importStatus.query({ name }).catch((error) => Promise.reject(toClientError(error))),
+          client.api[router].importStatus.query({ name }).catch((error) => Promise.reject(toClientError(error))),
         send: (path, body, timeout) => send(client, { path, body }, timeout),
         // The dashboard shows the progress of the job.
         onStatus: () => undefined,
         sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
       };
-      const readers = new Map(parts.map(({ id, read }) => [id, read]));
       const warn = (event: BeforeUnloadEvent): void => event.preventDefault();
       addEventListener('beforeunload', warn);
-      await uploadImport({ name, jobId, readers }, ports).finally(() => removeEventListener('beforeunload', warn));
+      await uploadImport({ router, name, jobId, parts }, ports).finally(() =>
+        removeEventListener('beforeunload', warn),
+      );
     },
   });
 };

@@ -101,6 +101,8 @@ const ImageRecordSchema = ProjectRecordSchema.extend({
   isUrlComplete: z.boolean().optional(),
   /** The disk from which the image was saved. `project` is that of the VM at the time of the request. */
   disk: z.object({ vm: z.string(), project: z.string(), node: z.string(), volume: VolumeSchema }).optional(),
+  /** Present if a client uploads the source. `node` is the node on which the job's latest attempt receives it. */
+  upload: z.object({ sizeBytes: z.number(), resumeKey: z.string().optional(), node: z.string().optional() }).optional(),
   declaredFormat: SourceFormatSchema.optional(),
   /** Where the request asked for the first copy. */
   target: z.object({ node: z.string().optional(), pool: z.string().optional() }).optional(),

@@ -27,6 +27,7 @@ export type PoolsContext = Pick<
   | 'logger'
   | 'proxySettings'
   | 'signal'
+  | 'untilServing'
 >;
 
 export type PoolsServiceDeps = {

@@ -169,11 +169,13 @@ const importIntoPool = async (
   { record, url }: { readonly record: ImageRecord; readonly url: string | null },
   run: JobRun,
 ) => {
-  const { name, disk, range, defaults } = record;
+  const { name, disk, range, upload, defaults } = record;
   const target =
     disk === undefined
       ? await chooseImportTarget(deps, record.target ?? {}, run.signal)
       : { node: disk.node, pool: toImportPool(disk.volume.pool) };
+  if (upload !== undefined)
+    await writeOwnedRecord(deps, { name, change: { upload: { ...upload, node: target.node } } }, run);
   const project = isPublicImage(record) ? undefined : record.project;
   const imported = await importOnNode(deps, { ...target, record, url, project }, run);
   const { sha256, baseSha256, firmware, ...content } = imported;

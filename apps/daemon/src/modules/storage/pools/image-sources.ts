@@ -11,10 +11,14 @@ import { isNodeImportAvailable } from './node-import';
 /** The spec of a new image with its full name, and with the sizes of its defaults in bytes. */
 export type ImageRequest = Omit<ImageSpec, 'defaults'> & {
   readonly name: string;
+  readonly upload?: ImageRecord['upload'];
   readonly defaults?: ImageDefaults | undefined;
 };
 type Source = Pick<ImageRecord, 'file' | 'url' | 'sha256'> &
-  Partial<Pick<ImageRecord, 'sha512' | 'range' | 'disk' | 'isUrlComplete' | 'defaults' | 'target' | 'declaredFormat'>>;
+  Pick<
+    ImageRecord,
+    'sha512' | 'range' | 'disk' | 'upload' | 'isUrlComplete' | 'defaults' | 'target' | 'declaredFormat'
+  >;
 
 const invalidInput = (message: string): AppError => new AppError('INVALID_INPUT', { message });
 
@@ -40,19 +44,20 @@ export const validateSource = (input: Omit<ImageSpec, 'defaults'>): void => {
  *   the request requires a node with QEMU.
  */
 export const resolveSource = async (deps: PoolsDeps, input: ImageRequest, signal: AbortSignal): Promise<Source> => {
-  const { name, file, url, vm, sha256 = null, sha512, defaults, node, pool } = input;
-  validateSource(input);
+  const { name, file, url, vm, upload, sha256 = null, sha512, defaults, node, pool } = input;
+  if (upload === undefined) validateSource(input);
   const hasRange = input.offset !== undefined || input.length !== undefined;
   if (pool !== undefined) await findPool(deps, pool, signal);
   if (node !== undefined && !(await deps.nodes(signal)).some((candidate) => candidate.name === node))
     throw new AppError('NOT_FOUND', { message: `host ${node} does not exist`, hint: 'Run "quorate host list".' });
   const usesNodes = await isNodeImportAvailable(deps, signal);
-  if (!usesNodes && (vm !== undefined || sha512 !== undefined || hasRange))
+  if (!usesNodes && ((vm ?? upload ?? sha512) !== undefined || hasRange))
     throw new AppError('CONFLICT', {
       message: 'this import requires a host with QEMU',
-      hint: 'Run "quorate node list", and install QEMU on a host.',
+      hint: 'Run "quorate node list", and install QEMU on a host. Without one, upload a qcow2, raw or ISO file with "quorate file put", and import it with --cluster-file.',
     });
   const common = { sha256, sha512, defaults, declaredFormat: input.format, target: { node, pool } };
+  if (upload !== undefined) return { ...common, file: null, url: null, upload };
   if (vm !== undefined) return { ...common, ...(await resolveVm(deps, { ...input, vm }, signal)) };
   if (file !== undefined) return { ...common, ...(await resolveFile(deps, { ...input, file }, signal)) };
   // The record must not contain credentials or a query string, which can be secret.
@@ -65,6 +70,8 @@ export const resolveSource = async (deps: PoolsDeps, input: ImageRequest, signal
 export const hasSameSource = (record: ImageRecord, source: Source): boolean => {
   if (source.sha256 !== null) return record.sha256 === source.sha256;
   if (source.sha512 !== undefined) return record.sha512 === source.sha512;
+  if (source.upload !== undefined)
+    return source.upload.resumeKey !== undefined && record.upload?.resumeKey === source.upload.resumeKey;
   if (source.disk !== undefined) return record.disk?.volume.name === source.disk.volume.name;
   const describeRange = ({ range }: Source) => `${range?.fileSha256} ${range?.offset} ${range?.length}`;
   return describeRange(record) === describeRange(source);

@@ -5,9 +5,11 @@ import {
   CopyImageInputSchema,
   DeleteImageInputSchema,
   ImageTaskSchema,
+  ImportImageInputSchema,
   imageFileName,
   imageKind,
 } from '@quorate/core/api/images';
+import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
 import { isBuildName } from '@quorate/core/catalog/catalogs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
@@ -25,6 +27,14 @@ declare module '../../../platform/rpc/services' {
 }
 
 const rest = { status: 200, tag: 'images', path: '/v1/images/{name}' } as const;
+
+const requireUnreservedName = (name: string): void => {
+  if (isBuildName(getLocalName(name, 'image')))
+    throw new AppError('INVALID_INPUT', {
+      message: `the name ${name} is reserved for a download from the image catalog`,
+      hint: 'Choose a name that does not end with an architecture and eight hexadecimal digits.',
+    });
+};
 
 export const imagesRouter = t.router({
   ...createResourceRoutes(imageKind, {
@@ -55,11 +65,7 @@ export const imagesRouter = t.router({
       const mutation = toMutationContext(ctx, signal);
       const { metadata, spec } = input;
       const { name } = metadata;
-      if (isBuildName(getLocalName(name, 'image')))
-        throw new AppError('INVALID_INPUT', {
-          message: `the name ${name} is reserved for a download from the image catalog`,
-          hint: 'Choose a name that does not end with an architecture and eight hexadecimal digits.',
-        });
+      requireUnreservedName(name);
       // A guest can read any file that is imported as an image, so the token also needs the files scope.
       if (spec.file !== undefined && !scopeAllows(mutation.actor.scopes, 'files'))
         throw new AppError('FORBIDDEN', {
@@ -69,6 +75,38 @@ export const imagesRouter = t.router({
       const upload = isUploadOf(name, ctx.projects.current, spec.file) && { file: imageFileName(name) };
       return ctx.services.images.create({ metadata, spec: { ...spec, ...upload } }, mutation);
     }),
+
+  import: operatorProcedure
+    .meta({
+      project: NEW_IMAGE,
+      rest: {
+        ...rest,
+        method: 'POST',
+        path: '/v1/image-imports',
+        status: 202,
+        summary: 'Start the import of an image, whose file the client then uploads',
+      },
+    })
+    .input(ImportImageInputSchema)
+    .output(ImageTaskSchema)
+    .mutation(({ ctx, input, signal }) => {
+      requireUnreservedName(input.metadata.name);
+      return ctx.services.images.import(input, toMutationContext(ctx, signal));
+    }),
+
+  importStatus: operatorProcedure
+    .meta({
+      project: BY_PRIVATE_IMAGE,
+      rest: {
+        ...rest,
+        method: 'GET',
+        path: '/v1/image-imports/{name}',
+        summary: 'Show which data the running import of an image needs next',
+      },
+    })
+    .input(imageKind.namedSchema)
+    .output(VmImportStatusSchema)
+    .query(({ ctx, input, signal }) => ctx.services.images.importStatus(input.name, signal ?? ctx.closing)),
 
   copy: operatorProcedure
     .meta({

@@ -8,6 +8,7 @@ import {
   type DeleteImageInput,
   type Image,
   type ImageTask,
+  type ImportImageInput,
   imageKind,
   TINY_IMAGE,
   toImageDefaults,
@@ -41,6 +42,7 @@ import { buildVmJob } from '../../resources/vm-job';
 import { findPool, formatNames, type PoolsDeps } from './deps';
 import { importImage } from './image-jobs';
 import { hasSameSource, type ImageRequest, resolveSource } from './image-sources';
+import { getUploadStatus, type UploadGuard } from './image-uploads';
 import { findReadyImage, getTinyImageRecord } from './ready-image';
 
 type WriteDeps = PoolsDeps & { readonly writer: ResourceWriter<ImageRecord> };
@@ -60,7 +62,7 @@ const READINESS = {
 } as const;
 const BUILT_IN = { status: 'true', reason: 'BuiltIn', message: '', since: new Date(0).toISOString() } as const;
 
-export const createImages = (deps: PoolsDeps) => {
+export const createImages = (deps: PoolsDeps, uploads?: UploadGuard) => {
   const { service, writer } = createBasicResourceService(deps, imageResource, {
     maxCount: MAX_IMAGES,
     listBuiltIn: () => [getTinyImageRecord()],
@@ -83,6 +85,7 @@ export const createImages = (deps: PoolsDeps) => {
           observedGeneration: generation,
           conditions: [
             { type: 'Ready', ...(createdAt === null ? BUILT_IN : { ...READINESS[value.phase], since: createdAt }) },
+            ...(uploads?.describe(value) ?? []),
           ],
         },
       });
@@ -94,6 +97,10 @@ export const createImages = (deps: PoolsDeps) => {
     /** Starts an import. Throws `INVALID_INPUT`, `NOT_FOUND`, `CONFLICT`, `FILE_CORRUPT` or `QUOTA_EXCEEDED`. */
     create: (input: CreateImageInput, mutation: AuditedMutationContext): Promise<ImageTask> =>
       create(writeDeps, input, mutation),
+    /** Starts an import whose file the client uploads. Throws the same errors as `create`. */
+    import: (input: ImportImageInput, mutation: AuditedMutationContext): Promise<ImageTask> =>
+      create(writeDeps, input, mutation),
+    importStatus: (name: string, signal: AbortSignal) => getUploadStatus(deps, name, signal),
     /** Makes an image public or private. Throws the errors of the writer, or `IN_USE` if other projects use it. */
     update: (input: UpdateImageInput, mutation: AuditedMutationContext): Promise<Image> =>
       update(writeDeps, input, mutation).then(() => service.get(input.name, mutation.signal)),
@@ -203,13 +210,13 @@ const createJobCommit = ({ queue }: PoolsDeps, job: JobRequest, userName: string
 
 const create = async (
   deps: WriteDeps,
-  { metadata, spec }: CreateImageInput,
+  { metadata, spec, upload }: Pick<CreateImageInput, 'metadata' | 'spec'> & Pick<ImageRequest, 'upload'>,
   mutation: AuditedMutationContext,
 ): Promise<ImageTask> => {
   const { actor, idempotency, signal } = mutation;
   const { name, project = DEFAULT_PROJECT } = metadata;
   const { url = null, format = null, isPublic } = spec;
-  const request = { ...spec, name, defaults: spec.defaults && toImageDefaults(spec.defaults) };
+  const request = { ...spec, name, upload, defaults: spec.defaults && toImageDefaults(spec.defaults) };
   const existsError = alreadyExistsError(imageKind, name);
   if (getLocalName(name, 'image') === TINY_IMAGE) throw existsError;
   if (isPublic) requirePublishable({ name, project });
@@ -232,9 +239,10 @@ const create = async (
       if (isReadyOrActive && phase === 'deleting') throw existsError;
       if (isReadyOrActive) return null;
     }
-    // The size is checked when the import ends. Here, one byte rejects the request if the quota is already used up.
-    const after = { diskBytes: isPublic ? 0 : 1 };
-    if (!isPublic) await requirePoolShare(deps, { project: fields.project, addedImageBytes: 1 }, signal);
+    // The size is checked again when the import ends. One byte stands for an unknown size.
+    const addedImageBytes = upload?.sizeBytes ?? 1;
+    const after = { diskBytes: isPublic ? 0 : addedImageBytes };
+    if (!isPublic) await requirePoolShare(deps, { project: fields.project, addedImageBytes }, signal);
     const guard = await admitToProject(deps.resources, { project: fields.project, after }, signal);
     const record: ImageRecord = { ...fields, ...source, phase: 'importing', isPublic, content: null, jobId: '' };
     return { record, ...guard, commit: job.commitIn(record.project) };

@@ -73,6 +73,12 @@ export const chooseImportTarget = async (
 export const importOnNode = async (deps: PoolsDeps, task: SourceImport, run: JobRun): Promise<ImportedImage> => {
   const { record, url } = task;
   if (url !== null) return importUrl(deps, { ...task, url }, run);
+  if (record.upload !== undefined)
+    return callNode(
+      deps,
+      { ...task, source: { kind: 'upload', jobId: record.jobId, sizeBytes: record.upload.sizeBytes } },
+      run,
+    );
   if (record.disk !== undefined) {
     const { vm, project, volume } = record.disk;
     // A cluster restore can repeat this job after the VM has left the project.

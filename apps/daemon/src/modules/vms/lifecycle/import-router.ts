@@ -1,4 +1,4 @@
-// The tRPC and REST routes that import a VM. They are part of the router for VMs. `api/rest/vm-import-content.ts` has
+// The tRPC and REST routes that import a VM. They are part of the router for VMs. `api/rest/import-content.ts` has
 // the route for the upload.
 
 import {

@@ -1,10 +1,9 @@
-// Uploads the parts of a source for `quorate vm import`.
+// Uploads the parts of a source for `quorate vm import` and `quorate image create --file`.
 
 import { Readable } from 'node:stream';
-import { type UploadImportPorts, uploadImport } from '@quorate/client/upload-import';
+import { type Upload as ClientUpload, type UploadImportPorts, uploadImport } from '@quorate/client/upload-import';
 import { JobSchema } from '@quorate/core/api/jobs';
 import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
-import type { VmTask } from '@quorate/core/api/vms';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { formatDuration } from '@quorate/core/text/duration';
 import { IMPORT_IDLE_TIMEOUT_MS } from '@quorate/core/vms/vm-import-calls';
@@ -16,7 +15,11 @@ import type { ProgressDisplay } from '../view/progress';
 import { isRetryableQueryError } from './command';
 import { followTask } from './vm-task';
 
-type Upload = { readonly task: VmTask; readonly source: Source; readonly display: ProgressDisplay };
+type Upload = Pick<ClientUpload, 'router'> & {
+  readonly task: Pick<ClientUpload, 'jobId' | 'name'>;
+  readonly source: Pick<ClientUpload, 'parts'> & Pick<Source, 'version'>;
+  readonly display: ProgressDisplay;
+};
 
 /** How long an interrupted command may take to cancel its import. A second Ctrl-C exits immediately. */
 const CANCEL_TIMEOUT_MS = 15_000;
@@ -30,9 +33,9 @@ const CANCEL_TIMEOUT_MS = 15_000;
 export const uploadSource = async (session: Session, client: QuorateClient, upload: Upload): Promise<void> => {
   const { name, jobId } = upload.task;
   const { terminal, isJson, signal } = session;
-  const { source, display } = upload;
+  const { router, source, display } = upload;
   const ports: UploadImportPorts = {
-    getStatus: () => getStatus(client, name),
+    getStatus: () => getStatus(client, upload),
     send: (path, pieces, timeout) => {
       const sizeBytes = pieces.reduce((sum, { length }) => sum + length, 0);
       return client.putFile(VmImportStatusSchema, { path, body: Readable.from(pieces), sizeBytes }, timeout);
@@ -40,10 +43,9 @@ export const uploadSource = async (session: Session, client: QuorateClient, uplo
     onStatus: ({ progress }) => progress?.message && !isJson && display.update(progress),
     sleep: (ms) => systemClock.sleep(ms, signal),
   };
-  const readers = new Map(source.parts.map(({ id, read }) => [id, read]));
   let isReceived: boolean;
   try {
-    isReceived = await uploadImport({ name, jobId, readers }, ports).finally(display.end);
+    isReceived = await uploadImport({ router, name, jobId, parts: source.parts }, ports).finally(display.end);
   } catch (error) {
     const isClusterUnavailable = isAppError(error) && isRetryableQueryError(error);
     if (!signal.aborted && !isClusterUnavailable) await cancelImport(session, client, upload);
@@ -58,7 +60,7 @@ export const uploadSource = async (session: Session, client: QuorateClient, uplo
   if (!isReceived) await followTask(session, client, { jobId, display });
 };
 
-/** Waits for the undo, so that the VM's name is free when the command exits. A failure leaves that to the timeout. */
+/** Waits for the undo, so that the name is free when the command exits. A failure leaves that to the timeout. */
 const cancelImport = (session: Session, client: QuorateClient, { task, display }: Upload): Promise<unknown> =>
   requestCancellation(client, task.jobId)
     .then(() => followTask(session, client, { jobId: task.jobId, display }))
@@ -67,18 +69,18 @@ const cancelImport = (session: Session, client: QuorateClient, { task, display }
 const requestCancellation = (client: QuorateClient, id: string) =>
   client.request(JobSchema, (api, callOptions) => api.jobs.cancel.mutate({ id }, callOptions));
 
-const getStatus = (client: QuorateClient, name: string) =>
-  client.request(VmImportStatusSchema, (api, callOptions) => api.vms.importStatus.query({ name }, callOptions));
+const getStatus = (client: QuorateClient, { router, task: { name } }: Upload) =>
+  client.request(VmImportStatusSchema, (api, callOptions) => api[router].importStatus.query({ name }, callOptions));
 
 /** Cancels an interrupted import that cannot be resumed, unless its upload is complete. Returns the outcome as text. */
 const cancelAfterInterruption = async (interrupted: Session, upload: Upload): Promise<string> => {
-  const { name, jobId } = upload.task;
+  const { jobId } = upload.task;
   // The signal of the interrupted session would abort every request.
   const signal = AbortSignal.timeout(CANCEL_TIMEOUT_MS);
   const session = createSession({ ...interrupted, signal }, interrupted.options);
   try {
     const client = await session.connect();
-    if ((await getStatus(client, name)).position.state === 'received')
+    if ((await getStatus(client, upload)).position.state === 'received')
       return `The upload is complete, and job ${jobId} continues. To cancel it, run "quorate job cancel ${jobId}".`;
     await requestCancellation(client, jobId);
     await followTask(session, client, { jobId, display: upload.display }).catch(() => undefined);

@@ -10,7 +10,7 @@ import {
   type UploadRange,
 } from '@quorate/core/vms/vm-import-calls';
 import { readBlocks } from '@quorate/kit/blocks';
-import { createDuplex } from '../pools/streams';
+import { createDuplex } from './streams';
 
 type Receiving = Extract<UploadPosition, { state: 'receiving' }>;
 type Upload = UploadRange & ReturnType<typeof createDuplex>;
