@@ -49,7 +49,7 @@ const getFileInfo = (client: QuorateClient, name: string) =>
  * has stored the file.
  * @throws AppError `INVALID_INPUT` if the file cannot be read or is truncated during the upload.
  */
-export const uploadFile = async (
+const uploadFile = async (
   session: Session,
   client: QuorateClient,
   { file, name }: { readonly file: string; readonly name: string },
@@ -57,28 +57,11 @@ export const uploadFile = async (
   const stats = await stat(file).catch(() => null);
   if (!stats?.isFile()) throw unreadableError(file);
   const read = (start: number) => createReadStream(file, { start, end: stats.size - 1, highWaterMark: CHUNK_BYTES });
-  return uploadContent(session, client, { label: file, name, sizeBytes: stats.size, read });
-};
-
-type Upload = {
-  /** Names the source in error messages. */
-  readonly label: string;
-  readonly name: string;
-  readonly sizeBytes: number;
-  /** Reads the content from a position, which is less than `sizeBytes`, to its end. */
-  readonly read: (start: number) => AsyncIterable<Uint8Array>;
-};
-
-/** Uploads content that can be read more than once. It otherwise behaves like `uploadFile`. */
-export const uploadContent = async (
-  session: Session,
-  client: QuorateClient,
-  { label, name, sizeBytes, read }: Upload,
-): Promise<StoredFile> => {
+  const sizeBytes = stats.size;
   const { signal } = session;
   const sha256 = await hashStream(sizeBytes === 0 ? [] : read(0), signal).catch(() => null);
   signal.throwIfAborted();
-  if (sha256 === null) throw unreadableError(label);
+  if (sha256 === null) throw unreadableError(file);
   const reportProgress = createProgressReporter(session, sizeBytes);
   const readFrom = async function* (start: number): AsyncGenerator<Uint8Array> {
     let position = start;
@@ -88,7 +71,7 @@ export const uploadContent = async (
       reportProgress(position);
     }
     if (position < sizeBytes)
-      throw new AppError('INVALID_INPUT', { message: `${label} was truncated during the upload` });
+      throw new AppError('INVALID_INPUT', { message: `${file} was truncated during the upload` });
   };
   return putFile({
     startUpload: () =>
