@@ -1,5 +1,4 @@
 /** The output formats that `--output` selects. */
-import { stringify } from 'yaml';
 
 /** The values that `--output` accepts. */
 export const OUTPUT_FORMATS = ['text', 'wide', 'json', 'yaml'] as const;
@@ -10,10 +9,11 @@ export type OutputOptions = { readonly json?: boolean; readonly output?: OutputF
 export const getOutputFormat = ({ json, output = 'text' }: OutputOptions): OutputFormat => (json ? 'json' : output);
 
 /**
- * Serializes a result as one line of JSON, or as one YAML document. Each YAML document starts with `---`, so the output
- * of a watch is a valid YAML stream. Strings such as "no" are quoted, because YAML 1.1 parsers read them as booleans.
+ * Returns a function that serializes a result as one YAML document. Each document starts with `---`, so the output of a
+ * watch is a valid YAML stream. Strings such as "no" are quoted, because YAML 1.1 parsers read them as booleans.
  */
-export const serialize = (format: OutputFormat, value: unknown): string =>
-  format === 'yaml'
-    ? stringify(value, { directives: true, compat: 'yaml-1.1', aliasDuplicateObjects: false, lineWidth: 0 })
-    : `${JSON.stringify(value)}\n`;
+export const loadYamlSerializer = async (): Promise<(value: unknown) => string> => {
+  const { stringify } = await import('yaml');
+  return (value) =>
+    stringify(value, { directives: true, compat: 'yaml-1.1', aliasDuplicateObjects: false, lineWidth: 0 });
+};

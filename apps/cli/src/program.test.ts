@@ -12,12 +12,29 @@ describe('the command tree', () => {
   });
 });
 
+describe('a group whose subcommands are loaded on demand', () => {
+  const listLoaded = async (name: string) =>
+    (await createProgram(() => async () => undefined, { out: () => undefined }, [name])).commands[0]?.commands.map(
+      (command) => command.name(),
+    ) ?? [];
+
+  it.each(['vm', 'host', 'cluster'])(
+    'loads each subcommand of "%s" alone, and all for an alias or a typo',
+    async (group) => {
+      const names = await listLoaded(group);
+      for (const name of names) expect.soft(await listLoaded(`${group} ${name}`)).toEqual([name]);
+      expect(await listLoaded(`${group} ls`)).toEqual(names);
+    },
+  );
+});
+
 describe('findNeededCommands', () => {
   it.each([
     ['--version', []],
-    ['vm list', ['vm']],
-    ['--json host show vm', ['host']],
-    ['--project vm -o json storage list', ['storage']],
+    ['vm list', ['vm list']],
+    ['vm list --help', ['vm']],
+    ['--json host show vm', ['host show']],
+    ['--project vm -o json storage list', ['storage list']],
     ['--context=lab job --help', ['job']],
   ])('loads only what "%s" runs', (line, names) => {
     expect(findNeededCommands(line.split(' '))).toEqual(names);

@@ -3,12 +3,10 @@
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { OUTPUT_FORMATS } from './output';
-import type { ActionWrapper, CommandFactory } from './usage/command-factory';
+import type { ActionWrapper, CommandLoader } from './usage/command-factory';
 import { applyConventions } from './usage/conventions';
 import { flattenWithForms } from './usage/forms';
 import { HELP_LAYOUT, helpFooter } from './usage/help';
-
-type CommandLoader = () => Promise<CommandFactory>;
 
 /**
  * The top-level commands by name, grouped and ordered as in the help text. They are imported on demand, because
@@ -22,18 +20,18 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandLoader>>>> 
     config: async () => (await import('./commands/config')).configCommand,
   },
   'VMs:': {
-    vm: async () => (await import('./commands/vm')).vmCommand,
+    vm: async (subcommand) => (await import('./commands/vm')).loadVmCommand(subcommand),
     backup: async () => (await import('./commands/vm-backup')).vmBackupCommand,
     restore: async () => (await import('./commands/vm-backup')).vmRestoreCommand,
     ssh: async () => (await import('./commands/ssh')).sshCommand,
     image: async () => (await import('./commands/image')).imageCommand,
   },
   'Infrastructure:': {
-    host: async () => (await import('./commands/host')).hostCommand,
+    host: async (subcommand) => (await import('./commands/host')).loadHostCommand(subcommand),
     node: async () => (await import('./commands/node')).nodeCommand,
     storage: async () => (await import('./commands/pool')).storageCommand,
     network: async () => (await import('./commands/network')).networkCommand,
-    cluster: async () => (await import('./commands/cluster')).clusterCommand,
+    cluster: async (subcommand) => (await import('./commands/cluster')).loadClusterCommand(subcommand),
     settings: async () => (await import('./commands/settings')).settingsCommand,
   },
   'Manifests:': {
@@ -64,13 +62,15 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, CommandLoader>>>> 
 const COMMAND_NAMES = Object.values(GROUPS).flatMap((group) => Object.keys(group));
 
 /**
- * Returns the names of the top-level commands that a command line needs. That is one command, none for `--version`, or
- * all of them for the main help, for shell completion and for anything that is not recognized.
+ * Returns the commands that a command line needs, such as "vm list" or "vm". That is one command, none for `--version`,
+ * or all top-level commands for the main help, for shell completion and for anything that is not recognized.
  */
 export const findNeededCommands = (args: readonly string[]): readonly string[] => {
   const [word = '', ...rest] = args;
   if (word === '--version' || word === '-V') return [];
-  if (word !== 'completion' && COMMAND_NAMES.includes(word)) return [word];
+  // The help of a subcommand lists its aliases, which depend on its siblings.
+  const hasSubcommand = /^\w/.test(rest[0] ?? '') && !rest.includes('--help') && !rest.includes('-h');
+  if (word !== 'completion' && COMMAND_NAMES.includes(word)) return [hasSubcommand ? `${word} ${rest[0]}` : word];
   const [flag, inlineValue] = word.split('=');
   const option = withGlobalOptions(new Command()).options.find(({ long, short }) => flag === long || flag === short);
   if (option === undefined) return COMMAND_NAMES;
@@ -81,7 +81,7 @@ export const findNeededCommands = (args: readonly string[]): readonly string[] =
  * Creates the program. `run` wraps the action of each command, and `write` receives the help text. The program throws
  * parse errors instead of exiting the process.
  *
- * @param names - The top-level commands to load.
+ * @param names - The commands to load, from `findNeededCommands`.
  */
 export const createProgram = async (
   run: ActionWrapper,
@@ -92,10 +92,13 @@ export const createProgram = async (
     .description('Manage a Quorate cluster, its VMs and its jobs.')
     .version(QUORATE_VERSION, '-V, --version', 'print the version')
     .addHelpText('after', EXAMPLES);
+  const paths = names.map((name) => name.split(' '));
   for (const [heading, loaders] of Object.entries(GROUPS)) {
     program.commandsGroup(heading);
-    for (const [name, load] of Object.entries(loaders))
-      if (names.includes(name)) program.addCommand((await load())(run));
+    for (const [name, load] of Object.entries(loaders)) {
+      const path = paths.find(([first]) => first === name);
+      if (path !== undefined) program.addCommand((await load(path[1]))(run));
+    }
   }
   applyConventions(program);
   // A global option may be repeated, so that the command line can override a shell alias.

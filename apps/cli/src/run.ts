@@ -6,7 +6,7 @@
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Command, CommanderError } from 'commander';
-import { getOutputFormat } from './output';
+import { getOutputFormat, loadYamlSerializer } from './output';
 import { createProgram, ENVIRONMENT_HELP, findNeededCommands } from './program';
 import type { GlobalOptions, SessionDeps } from './session';
 import type { ActionWrapper } from './usage/command-factory';
@@ -62,8 +62,8 @@ const createActionWrapper =
     const command = actionArgs.at(-1) as Command;
     const globals = command.optsWithGlobals<GlobalOptions>();
     const { createSession } = await import('./session');
-    const session = createSession(deps, globals);
     const isYaml = getOutputFormat(globals) === 'yaml';
+    const session = createSession({ ...deps, serialize: isYaml ? await loadYamlSerializer() : undefined }, globals);
     const manifestAction = isYaml ? (await import('./commands/manifest-export')).findManifestAction(command) : null;
     await (manifestAction ?? action)(session, command.opts(), command.args);
     await session.saveDiscoveredReplicas();

@@ -8,7 +8,7 @@ import { CHECK_OUTCOME_MS, checkingNotice } from '@quorate/kit/terminal/unknown-
 import { createClient, type QuorateClient } from './client';
 import { type ConnectionOptions, chooseConnection } from './context/connection';
 import { type ContextsFile, createContextsFile, getContext, withContext } from './context/contexts';
-import { getOutputFormat, type OutputOptions, serialize } from './output';
+import { getOutputFormat, type OutputOptions } from './output';
 import type { Terminal } from './terminal';
 import { splitPins } from './transport/trust';
 
@@ -45,6 +45,8 @@ export type Session = {
 
 /** The process-level dependencies of a session, which tests replace. */
 export type SessionDeps = Pick<Session, 'terminal' | 'env' | 'signal' | 'defaultSockets'> & {
+  /** Default: one line of JSON. */
+  readonly serialize?: Session['serialize'] | undefined;
   /** How long a command checks the result of a change whose response was lost, in milliseconds. */
   readonly checkOutcomeForMs?: number;
   /** Resolves when the event loop is empty, so that a command that is still waiting can never finish. */
@@ -70,7 +72,7 @@ export const createSession = (deps: SessionDeps, options: GlobalOptions): Sessio
     contexts,
     terminal: format === 'wide' ? { ...deps.terminal, isWide: true } : deps.terminal,
     isJson,
-    serialize: (value) => serialize(format, value),
+    serialize: deps.serialize ?? ((value) => `${JSON.stringify(value)}\n`),
     connect: async () => {
       const connection = await chooseConnection({ ...deps, contexts: await contexts.read() }, options);
       const client = createClient({ ...connection, signal: deps.signal, checkOutcome });

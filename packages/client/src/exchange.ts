@@ -12,7 +12,7 @@ import { tryParseJson } from '@quorate/core/text/json';
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { classifyFetchError, describeReason } from './failure-reason';
 import { readErrorBody, readErrorShape, readResult } from './parse-response';
-import type { ClientPorts, FetchInit } from './ports';
+import type { ClientPorts, FetchInit, FetchResponse } from './ports';
 
 /** `core/resources/names` has the same constant, but importing that file would load zod. */
 const PROJECT_HEADER = 'quorate-project';
@@ -166,7 +166,7 @@ const fetchTrpc = async (
   ports: Pick<ClientPorts, 'fetch'>,
   target: RequestTarget,
   { path, headers, ...rest }: HttpRequest,
-): Promise<Response> => {
+): Promise<FetchResponse> => {
   try {
     return await ports.fetch(target.url + TRPC_PATH + path, {
       ...rest,
@@ -192,7 +192,7 @@ const fetchTrpc = async (
  * Parses the body as JSON, or returns undefined if it is not JSON. Throws `DAEMON_UNREACHABLE` if the body is
  * truncated.
  */
-const readBody = async (response: Response, target: RequestTarget): Promise<unknown> => {
+const readBody = async (response: FetchResponse, target: RequestTarget): Promise<unknown> => {
   try {
     return tryParseJson(await response.text());
   } catch (cause) {
@@ -221,7 +221,7 @@ export const toInputText = ({ kind, input }: ApiRequest): string =>
 const toQueryString = (inputText: string): string => inputText && `?input=${encodeURIComponent(inputText)}`;
 
 /** Converts an unsuccessful or unexpected response to an `AppError`. */
-export const toResponseError = (response: Response, body: unknown, url: string): AppError => {
+export const toResponseError = (response: FetchResponse, body: unknown, url: string): AppError => {
   const problem = readErrorBody(body);
   if (problem !== null) return problemToError(problem, response);
   // A gateway whose replica is down sends its own error page.
@@ -245,7 +245,7 @@ const notQuorateError = (url: string, status: number): AppError =>
     data: { url, status, reason: 'not-quorate' },
   });
 
-export const problemToError = (problem: Problem, response: Response | null): AppError => {
+export const problemToError = (problem: Problem, response: FetchResponse | null): AppError => {
   const retryAfter = response?.headers.get('retry-after') ?? null;
   const data = { ...problem.data, requestId: problem.requestId, ...(retryAfter === null ? {} : { retryAfter }) };
   return toReplicaError({ code: problem.code, message: problem.detail, hint: problem.hint, data });

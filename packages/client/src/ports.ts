@@ -11,6 +11,12 @@ export type FetchInit = {
   readonly redirect?: 'error';
 };
 
+/** The part of the standard `Response` that the client uses. Only one of `text` and `body` may be read. */
+export type FetchResponse = Pick<Response, 'ok' | 'status' | 'text'> & {
+  readonly headers: Pick<Headers, 'get'>;
+  readonly body: ReadableStream<Uint8Array> | null;
+};
+
 /** The part of the standard `WebSocket` that the client uses. */
 export type ClientSocket = {
   send(text: string): void;
@@ -24,7 +30,7 @@ export type ClientSocket = {
  * substitute their own.
  */
 export type ClientPorts = {
-  readonly fetch: (url: string, init: FetchInit) => Promise<Response>;
+  readonly fetch: (url: string, init: FetchInit) => Promise<FetchResponse>;
   /** Opens a WebSocket. Without this, each stream has its own HTTP request. */
   readonly openSocket?: ((url: string) => ClientSocket) | undefined;
   /** Returns the current time in Unix milliseconds. */

@@ -9,7 +9,7 @@ import { describeIssue } from '@quorate/core/text/validation';
 import { Command } from 'commander';
 import * as z from 'zod';
 import type { Session } from '../session';
-import type { CommandFactory } from '../usage/command-factory';
+import type { CommandFactory, CommandLoader } from '../usage/command-factory';
 
 /** Thrown to exit with a status without printing an error, for example with the status of another program. */
 export class ExitStatus extends Error {
@@ -35,6 +35,20 @@ export const defineCommandGroup =
     const command = new Command(name).description(description);
     for (const createSubcommand of subcommands) command.addCommand(createSubcommand(run));
     return command;
+  };
+
+/**
+ * Defines a group whose subcommands are in many files, and imports only the one that a command line runs.
+ *
+ * @param loaders - By the name of the subcommand, in the order of the help.
+ */
+export const defineLazyGroup =
+  (name: string, description: string, loaders: Readonly<Record<string, CommandLoader>>): CommandLoader =>
+  async (subcommand) => {
+    const all = Object.entries(loaders);
+    const selected = all.filter(([key]) => key === subcommand);
+    const subcommands = await Promise.all((selected.length > 0 ? selected : all).map(([, load]) => load()));
+    return defineCommandGroup(name, description, subcommands);
   };
 
 /** Prints a result to standard output: serialized if JSON or YAML output was requested, otherwise as `formatText()`. */

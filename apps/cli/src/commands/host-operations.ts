@@ -126,7 +126,7 @@ const endMaintenanceCommand: CommandFactory = (run) =>
       }),
     );
 
-const rebootCommand: CommandFactory = (run) =>
+export const rebootCommand: CommandFactory = (run) =>
   withStartOptions(
     defineCommand('reboot', 'Move the VMs of a host away, reboot it, verify it and return its VMs.', [
       'quorate host reboot n2',
@@ -209,8 +209,5 @@ const checkUpdatesCommand: CommandFactory = (run) =>
     .argument('[host]', 'name of the host (default: all hosts)')
     .action(run(checkUpdates));
 
-export const hostOperationCommands: readonly CommandFactory[] = [
-  withForms(startMaintenanceCommand, [endMaintenanceCommand, nodeDrainCommand]),
-  withForms(updateCommand, [checkUpdatesCommand, updatesCommand]),
-  rebootCommand,
-];
+export const hostMaintenanceCommand = withForms(startMaintenanceCommand, [endMaintenanceCommand, nodeDrainCommand]);
+export const hostUpdateCommand = withForms(updateCommand, [checkUpdatesCommand, updatesCommand]);

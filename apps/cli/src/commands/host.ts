@@ -1,103 +1,26 @@
-// Implements `quorate host`, which manages the servers of the cluster, whatever their roles are.
+// Lists the subcommands of `quorate host`.
 
-import { type Host, HostSchema, ListHostsOutputSchema, NamedHostSchema } from '@quorate/core/api/hosts';
-import { nodeKind } from '@quorate/core/api/nodes';
-import { describeUpdates } from '@quorate/core/hosts/updates';
 import { withForms } from '../usage/forms';
-import { formatTimestamp } from '../view/format';
-import { formatKeyValues, formatTable } from '../view/table';
-import { defineCommandGroup } from './command';
-import { hostLoadCommand, hostLogsCommand } from './debug';
-import { defineListCommand, defineShowCommand, WATCH_OPTION } from './declared-commands';
-import { deviceCommand, hostHardwareCommand } from './device';
-import { confirmOffCommand } from './ha';
-import { nodeHistoryCommand, nodeTopCommand } from './history';
-import { hostDiskCommand } from './host-disk';
-import { hostNetworkCommand } from './host-network';
-import { hostOperationCommands } from './host-operations';
-import { hostRemoveCommand } from './host-remove';
-import { hostReplaceCommand } from './host-replace';
-import { hostSetCommand } from './host-set';
-import { hostAddCommand } from './join-token';
-import { memberAddCommand } from './member';
-import { metricsCommand } from './metrics';
-import { listNodeDetails } from './node';
+import { defineLazyGroup } from './command';
 
-const formatRoles = ({ isReplica, isNode }: Host): string =>
-  [...(isReplica ? ['control plane'] : []), ...(isNode ? ['VMs'] : [])].join(', ');
-
-const formatState = ({ isOnline, problem }: Host): string => {
-  if (!isOnline) return 'offline';
-  return problem === null ? 'online' : 'online, not managed';
-};
-
-const listCommand = defineListCommand({
-  description: 'List the hosts with their operating systems and pending updates.',
-  examples: ['quorate host list'],
-  options: [WATCH_OPTION],
-  output: ListHostsOutputSchema,
-  call: (api, _, call) => api.hosts.list.query(undefined, call),
-  format: ({ items }, { terminal }) =>
-    formatTable<Host>(
-      [
-        { title: 'NAME', cell: ({ name }) => name },
-        { title: 'ROLES', cell: formatRoles },
-        { title: 'STATE', cell: formatState },
-        {
-          title: 'UPDATES',
-          cell: ({ report, quorateVersion }) => (report ? describeUpdates(report.updates, quorateVersion) : '-'),
-        },
-        { title: 'KERNEL', cell: ({ report }) => report?.system.kernel ?? '-', extra: 1 },
-        { title: 'SYSTEM', cell: ({ report }) => report?.system.operatingSystem ?? '-', extra: 2 },
-      ],
-      items,
-      terminal,
-    ),
-});
-
-const showCommand = defineShowCommand({
-  description: 'Show the state, the resources and the operating system of a host.',
-  examples: ['quorate host show n1', 'quorate host show n1 --json | jq .node.status.used'],
-  argument: ['<host>', 'name of the host'],
-  nameSchema: NamedHostSchema,
-  output: HostSchema.extend({ node: nodeKind.resourceSchema.nullable() }),
-  call: async (api, { name }, call) => {
-    const host = await api.hosts.get.query({ name }, call);
-    return { ...host, node: host.isNode ? await api.nodes.get.query({ name }, call) : null };
+export const loadHostCommand = defineLazyGroup('host', 'Add, maintain and remove the servers of the cluster.', {
+  list: async () => (await import('./host-list')).hostListCommand,
+  show: async () => (await import('./host-list')).hostShowCommand,
+  add: async () =>
+    withForms((await import('./join-token')).hostAddCommand, [(await import('./member')).memberAddCommand]),
+  set: async () => (await import('./host-set')).hostSetCommand,
+  maintenance: async () => (await import('./host-operations')).hostMaintenanceCommand,
+  update: async () => (await import('./host-operations')).hostUpdateCommand,
+  reboot: async () => (await import('./host-operations')).rebootCommand,
+  replace: async () => (await import('./host-replace')).hostReplaceCommand,
+  remove: async () => (await import('./host-remove')).hostRemoveCommand,
+  'confirm-off': async () => (await import('./ha')).confirmOffCommand,
+  history: async () => {
+    const { nodeHistoryCommand, nodeTopCommand } = await import('./history');
+    return withForms(nodeHistoryCommand, [nodeTopCommand, (await import('./metrics')).metricsCommand]);
   },
-  format: (host, { terminal }) => {
-    const { system, updates } = host.report ?? {};
-    return formatKeyValues([
-      ['Name', host.name],
-      ['Roles', formatRoles(host)],
-      ['State', formatState(host)],
-      ['Problem', host.isOnline ? host.problem : null],
-      ...(host.node === null ? [] : listNodeDetails(host.node, terminal.now())),
-      ['Host name', system?.hostname ?? null],
-      ['System', system ? `${system.operatingSystem} (${system.arch})` : null],
-      ['Kernel', system?.kernel ?? null],
-      ['Booted', system ? formatTimestamp(system.bootedAt, terminal.now()) : null],
-      ['Failed units', system?.failedUnits.join(', ') || null],
-      ['Updates', updates ? (updates.readOnlyReason ?? describeUpdates(updates, host.quorateVersion)) : null],
-      ['Last check', updates?.checkedAt ? formatTimestamp(updates.checkedAt, terminal.now()) : null],
-      ['Last check failed', updates?.checkError ?? null],
-      ['Reboot required', updates?.rebootReason ?? null],
-    ]);
-  },
+  logs: async () => (await import('./debug')).hostLogsCommand,
+  disk: async () => (await import('./host-disk')).hostDiskCommand,
+  network: async () => (await import('./host-network')).hostNetworkCommand,
+  device: async () => (await import('./device')).deviceCommand,
 });
-
-export const hostCommand = defineCommandGroup('host', 'Add, maintain and remove the servers of the cluster.', [
-  withForms(listCommand, [hostLoadCommand]),
-  withForms(showCommand, [hostHardwareCommand]),
-  withForms(hostAddCommand, [memberAddCommand]),
-  hostSetCommand,
-  ...hostOperationCommands,
-  hostReplaceCommand,
-  hostRemoveCommand,
-  confirmOffCommand,
-  withForms(nodeHistoryCommand, [nodeTopCommand, metricsCommand]),
-  hostLogsCommand,
-  hostDiskCommand,
-  hostNetworkCommand,
-  deviceCommand,
-]);

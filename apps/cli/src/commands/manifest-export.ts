@@ -11,7 +11,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { createManifestJsonSchema } from '@quorate/core/manifests/json-schema';
 import type { Command } from 'commander';
 import type * as z from 'zod';
-import { getOutputFormat, serialize } from '../output';
+import { getOutputFormat, loadYamlSerializer } from '../output';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
@@ -50,7 +50,7 @@ const printManifests = async (session: Session, input: ExportInput): Promise<voi
   const documents = await exportDocuments(session, input);
   if (getOutputFormat(session.options) === 'json') return session.terminal.out(session.serialize({ documents }));
   if (documents.length === 0) session.terminal.err('No resources found.\n');
-  session.terminal.out(documents.map((document) => serialize('yaml', document)).join(''));
+  session.terminal.out(documents.map(await loadYamlSerializer()).join(''));
 };
 
 /**

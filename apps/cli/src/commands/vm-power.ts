@@ -123,18 +123,17 @@ const rebootCommand: CommandFactory = (run) =>
       }),
     );
 
-/** The power subcommands of `quorate vm`, in the order in which the help lists them. */
-export const POWER_COMMANDS: readonly CommandFactory[] = [
-  forEachVm(startCommand),
-  forEachVm(stopCommand),
-  // VMs that serve the same purpose are not down at the same time.
-  forEachVm(rebootCommand, { isSequential: true }),
-  forEachVm(simpleCommand('pause', 'Pause a VM. The VM keeps its memory allocated while it is paused.', 'is paused')),
-  forEachVm(
-    simpleCommand(
-      'resume',
-      'Resume a paused VM. This command also resumes a VM that was paused because its storage pool was full.',
-      'is running',
-    ),
+export const vmStartCommand = forEachVm(startCommand);
+export const vmStopCommand = forEachVm(stopCommand);
+/** VMs that serve the same purpose are not down at the same time. */
+export const vmRebootCommand = forEachVm(rebootCommand, { isSequential: true });
+export const vmPauseCommand = forEachVm(
+  simpleCommand('pause', 'Pause a VM. The VM keeps its memory allocated while it is paused.', 'is paused'),
+);
+export const vmResumeCommand = forEachVm(
+  simpleCommand(
+    'resume',
+    'Resume a paused VM. This command also resumes a VM that was paused because its storage pool was full.',
+    'is running',
   ),
-];
+);

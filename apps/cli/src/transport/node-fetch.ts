@@ -6,10 +6,11 @@
 
 import type http from 'node:http';
 import type https from 'node:https';
-import type { FetchInit } from '@quorate/client/ports';
+import type { FetchInit, FetchResponse } from '@quorate/client/ports';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isLoopbackHost } from '@quorate/core/text/address';
 import { type StreamedBody, sendHttp } from '@quorate/kit/http-send';
+import { lazy } from '@quorate/kit/lazy';
 import { classifySocketError } from '@quorate/kit/socket-failure';
 import { SOCKET_SCHEME } from './target';
 import type { TlsOptionsResolver } from './trust';
@@ -19,12 +20,10 @@ import type { TlsOptionsResolver } from './trust';
  */
 const HEALTH_ROUTES: ReadonlySet<string> = new Set(['/healthz', '/readyz']);
 const SOCKET_HEALTH_ROUTE = '/local/state';
-/** The HTTP statuses for which a `Response` must not have a body. */
-const STATUSES_WITHOUT_BODY: ReadonlySet<number> = new Set([204, 205, 304]);
 
 type NodeFetchInit = Omit<FetchInit, 'body'> & { readonly body?: string | StreamedBody };
 /** A `fetch` function that also accepts a streamed request body. */
-export type NodeFetch = (address: string, init: NodeFetchInit) => Promise<Response>;
+export type NodeFetch = (address: string, init: NodeFetchInit) => Promise<FetchResponse>;
 
 /**
  * Creates the `fetch` function. It throws `DAEMON_UNREACHABLE` for network failures, with a `SocketFailure` in
@@ -102,13 +101,19 @@ const routeToUrl = async (trust: TlsOptionsResolver, address: string, signal: Ab
   });
 };
 
-const toResponse = (incoming: http.IncomingMessage, isHealth: boolean): Response => {
+/** The global `Response` is avoided, because its first use loads Node's whole implementation of `fetch`. */
+const toResponse = (incoming: http.IncomingMessage, isHealth: boolean): FetchResponse => {
   const status = isHealth ? 200 : (incoming.statusCode ?? 502);
-  const headers = new Headers();
-  for (const [name, value] of Object.entries(incoming.headers))
-    if (value !== undefined) headers.set(name, String(value));
-  if (STATUSES_WITHOUT_BODY.has(status)) incoming.resume();
-  return new Response(STATUSES_WITHOUT_BODY.has(status) ? null : toReadableStream(incoming), { status, headers });
+  const openBody = lazy(() => toReadableStream(incoming));
+  return {
+    status,
+    ok: status >= 200 && status < 300,
+    headers: { get: (name) => incoming.headers[name]?.toString() ?? null },
+    text: async () => Buffer.concat(await incoming.toArray()).toString(),
+    get body() {
+      return openBody();
+    },
+  };
 };
 
 const toReadableStream = (incoming: http.IncomingMessage): ReadableStream<Uint8Array> => {

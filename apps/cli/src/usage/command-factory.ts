@@ -11,3 +11,6 @@ export type ActionWrapper = <O extends object>(
 
 /** Builds a command. The program passes in `run`, which the command uses to wrap its handler. */
 export type CommandFactory = (run: ActionWrapper) => Command;
+
+/** Imports a command. A group that is given the name of one of its subcommands may leave out the others. */
+export type CommandLoader = (subcommand?: string) => Promise<CommandFactory>;
