@@ -7,14 +7,13 @@ import type { Readable } from 'node:stream';
 import { toClientError } from '@quorate/client/client-error';
 import { createQuorateClient, type QuorateClient as SharedClient } from '@quorate/client/quorate-client';
 import { isMaybeAppliedError, type OutcomeCheck } from '@quorate/client/unknown-outcome';
-import { type ListAuditOutput, ListAuditOutputSchema } from '@quorate/core/api/audit';
-import { type ClusterStatus, ClusterStatusSchema, type MemberList, MemberListSchema } from '@quorate/core/api/cluster';
+import type { ClusterStatus, MemberList } from '@quorate/core/api/cluster';
 import type { ResourceKind } from '@quorate/core/api/resources';
 import type { VmConsole } from '@quorate/core/api/vm-console';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { AppRouter } from '@quorate/daemon/router';
 import { toOutcomeUnknown } from '@quorate/kit/terminal/unknown-outcome';
-import type * as z from 'zod';
+import * as z from 'zod';
 import type { Connection } from './context/connection';
 import { iterateSubscription, type StreamObserver } from './stream';
 import { attachConsole, type ConsoleHandlers } from './transport/console';
@@ -114,14 +113,19 @@ export const createClient = ({
     );
     return parseResponse(schema, response);
   };
-  const listAudit = (): Promise<ListAuditOutput> =>
-    request(ListAuditOutputSchema, (trpc, callOptions) => trpc.audit.list.query({ limit: 1 }, callOptions));
+  // Most commands need none of these schemas.
+  const loadSchemas = () => import('@quorate/core/api/cluster');
   return Object.freeze({
     project,
     request,
-    status: () =>
-      request(ClusterStatusSchema, (trpc, callOptions) => trpc.cluster.status.query(undefined, callOptions)),
-    members: () => request(MemberListSchema, (trpc, callOptions) => trpc.cluster.members.query(undefined, callOptions)),
+    status: async () =>
+      request((await loadSchemas()).ClusterStatusSchema, (trpc, callOptions) =>
+        trpc.cluster.status.query(undefined, callOptions),
+      ),
+    members: async () =>
+      request((await loadSchemas()).MemberListSchema, (trpc, callOptions) =>
+        trpc.cluster.members.query(undefined, callOptions),
+      ),
     follow: async function* (schema, subscribe, { onLost, until }) {
       try {
         const events = iterateSubscription((observer) => subscribe(api, observer), {
@@ -135,7 +139,7 @@ export const createClient = ({
     },
     exportAudit: async function* () {
       // Send a small request first to fail over to a working replica, because the download cannot fail over.
-      await listAudit();
+      await request(z.unknown(), (trpc, callOptions) => trpc.audit.list.query({ limit: 1 }, callOptions));
       yield* download(fetch, { url: serving.state().url, path: '/v1/audit/export', token: getToken(), signal });
     },
     getFile: (path, offset = 0) =>

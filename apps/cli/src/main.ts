@@ -13,9 +13,12 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit(0);
   throw error;
 });
-process.exitCode = await runQuorate(process.argv.slice(2), {
+// The bundle's chunks cannot have a top-level `await`. See build.mjs.
+void runQuorate(process.argv.slice(2), {
   terminal: processTerminal(env),
   env,
   signal: interrupted.signal,
   stalled: new Promise((resolve) => process.once('beforeExit', resolve)),
+}).then((status) => {
+  process.exitCode = status;
 });

@@ -6,7 +6,7 @@
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { type Command, CommanderError } from 'commander';
-import { getOutputFormat, loadYamlSerializer } from './output';
+import { getOutputFormat } from './output';
 import { createProgram, ENVIRONMENT_HELP, findNeededCommands } from './program';
 import type { GlobalOptions, SessionDeps } from './session';
 import type { ActionWrapper } from './usage/command-factory';
@@ -63,7 +63,8 @@ const createActionWrapper =
     const globals = command.optsWithGlobals<GlobalOptions>();
     const { createSession } = await import('./session');
     const isYaml = getOutputFormat(globals) === 'yaml';
-    const session = createSession({ ...deps, serialize: isYaml ? await loadYamlSerializer() : undefined }, globals);
+    const serialize = isYaml ? (await import('./view/yaml')).toYamlDocument : undefined;
+    const session = createSession({ ...deps, serialize }, globals);
     const manifestAction = isYaml ? (await import('./commands/manifest-export')).findManifestAction(command) : null;
     await (manifestAction ?? action)(session, command.opts(), command.args);
     await session.saveDiscoveredReplicas();

@@ -29,7 +29,7 @@ import { readyBenchmark } from './ready-after-start';
 import { STORAGE_BENCHMARKS } from './replicated-storage';
 import { npmStartBenchmark, setupBenchmark } from './setup-time';
 import { openBackupBenchmark, restoreBenchmark, snapshotsBenchmark } from './snapshot-benchmarks';
-import { startupCpuBenchmark } from './startup-cpu';
+import { cliBenchmark, startupCpuBenchmark } from './startup-cpu';
 import { threeReplicasBenchmark } from './three-replicas';
 import { virtualIpBenchmark } from './virtual-ip';
 import { vmBackupsBenchmark } from './vm-backups';
@@ -42,6 +42,7 @@ import { largeDatabaseBenchmark } from './years';
 export const BENCHMARKS: readonly Benchmark[] = [
   joinBenchmark,
   startupCpuBenchmark,
+  cliBenchmark,
   labBenchmark,
   failoverBenchmark,
   failoverByBuildBenchmark,

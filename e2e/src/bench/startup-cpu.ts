@@ -1,16 +1,19 @@
 /**
  * The "effort" benchmark measures the CPU time of a replica's first start until it is ready, and of a join until the
- * new replica is a voter.
+ * new replica is a voter. The "cli" benchmark measures the CPU time of a short command.
  */
 import { createAdministrator } from '../harness/administrator';
 import { exitedChildrenCpuMs, treeCpuMs } from '../harness/cpu-time';
 import type { Replica } from '../harness/replica';
+import { expectSuccess } from '../harness/run-command';
 import { withBenchCluster } from './bench-cluster';
 import { defineInterleavedBenchmark } from './interleaved';
 import { formatMs } from './stats';
 
 /** The last commit that used only RSA keys. */
 const RSA_BUILD = '9d9fb8d';
+const RELEASE_0_5_0 = '594c470';
+const COMMAND_RUNS = 10;
 
 export const startupCpuBenchmark = defineInterleavedBenchmark({
   name: 'effort',
@@ -41,6 +44,21 @@ export const startupCpuBenchmark = defineInterleavedBenchmark({
         join: exitedChildrenCpuMs() - before.commands + readCpuMs(joiner),
         joinCluster: readCpuMs(first) - before.first,
       };
+    }),
+});
+
+export const cliBenchmark = defineInterleavedBenchmark({
+  name: 'cli',
+  needsLinux: true,
+  metrics: {
+    list: { label: 'CPU time of "quorate vm list"', format: formatMs, target: { ratio: 0.5, baseline: RELEASE_0_5_0 } },
+  },
+  measure: (environment) =>
+    withBenchCluster(environment, { voters: 1 }, async (cluster) => {
+      const beforeMs = exitedChildrenCpuMs();
+      for (let count = 0; count < COMMAND_RUNS; count += 1)
+        expectSuccess('vm list', await cluster.replica(0).quorate(['vm', 'list']));
+      return { list: (exitedChildrenCpuMs() - beforeMs) / COMMAND_RUNS };
     }),
 });
 

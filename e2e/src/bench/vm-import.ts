@@ -10,12 +10,14 @@ import { open, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { imageKind, REDUNDANT_CONDITION } from '@quorate/core/api/images';
 import { generateVma } from '@quorate/core/vm-import/testing/build-vma';
 import type { Cluster } from '../harness/cluster';
 import { exitedChildrenCpuMs } from '../harness/cpu-time';
 import { listChildPids } from '../harness/process-tree';
 import { expectSuccess } from '../harness/run-command';
 import { hasQemu } from '../harness/vm-processes';
+import { waitFor } from '../harness/wait-for';
 import { type BenchContext, type Benchmark, notMeasured, type ResultRow, rowWithLimit } from './benchmark';
 import { formatMs, median } from './stats';
 import { createCpuReader, type Nodes, withBackupCluster } from './vm-backup-cluster';
@@ -99,6 +101,10 @@ const measureImports = async (context: BenchContext, cluster: Cluster, nodes: No
     expectSuccess(args.join(' '), await cluster.replica(0).quorate(args, { timeoutMs: TIMEOUT_MS }));
   const importVm = (file: string) => quorate('vm', 'import', file, '--name', 'bench', '--node', 'source', '--yes');
   const deleteVm = () => quorate('vm', 'delete', 'bench', '--yes');
+  const isRedundant = async () => {
+    const { status } = imageKind.resourceSchema.parse(await cluster.replica(0).query('images.get', { name: 'bench' }));
+    return status.conditions.some((condition) => condition.type === REDUNDANT_CONDITION && condition.status === 'true');
+  };
   const readClusterCpuMs = createCpuReader(cluster, nodes);
   const measure = async (work: () => Promise<unknown>, readMs: () => number) => {
     const before = { cpuMs: readMs(), timeMs: performance.now() };
@@ -116,9 +122,16 @@ const measureImports = async (context: BenchContext, cluster: Cluster, nodes: No
     {
       label: 'a qcow2 file as an image',
       create: () => quorate('image', 'create', 'bench', '--file', qcow2, '--node', 'source'),
+      // The next row starts from this state.
+      remove: async () => undefined,
+      limit: 3,
+    },
+    {
+      label: 'that image to its second host, in the background',
+      create: () => waitFor(isRedundant, { timeoutMs: TIMEOUT_MS, everyMs: 1_000, description: 'the second copy' }),
       remove: () => quorate('image', 'delete', 'bench', '--yes'),
     },
-  ].map((source) => ({ ...source, cpuMs: [] as number[] }));
+  ].map((source) => ({ limit: 3.5, ...source, cpuMs: [] as number[] }));
   const copyMs: number[] = [];
   while (copyMs.length < Math.min(rounds, MAX_ROUNDS)) {
     copyMs.push((await measure(copy, exitedChildrenCpuMs)).cpuMs);
@@ -131,9 +144,9 @@ const measureImports = async (context: BenchContext, cluster: Cluster, nodes: No
       await remove();
     }
   }
-  const rows = sources.map(({ label, cpuMs }) =>
+  const rows = sources.map(({ label, limit, cpuMs }) =>
     rowWithLimit(`CPU time of importing ${label} / one hashed copy`, median(cpuMs) / median(copyMs), {
-      limit: 3.5,
+      limit,
       format: (ratio) => ratio.toFixed(1),
       note: `${formatMs(median(cpuMs))} / ${formatMs(median(copyMs))}`,
     }),

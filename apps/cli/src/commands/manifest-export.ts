@@ -11,11 +11,12 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { createManifestJsonSchema } from '@quorate/core/manifests/json-schema';
 import type { Command } from 'commander';
 import type * as z from 'zod';
-import { getOutputFormat, loadYamlSerializer } from '../output';
+import { getOutputFormat } from '../output';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { commandPath } from '../usage/tree';
+import { toYamlDocument } from '../view/yaml';
 import { defineCommand, printResult, validateInput } from './command';
 import { inventoryCommand } from './inventory';
 import { SELECTOR_OPTION, type SelectorOptions } from './labels';
@@ -50,7 +51,7 @@ const printManifests = async (session: Session, input: ExportInput): Promise<voi
   const documents = await exportDocuments(session, input);
   if (getOutputFormat(session.options) === 'json') return session.terminal.out(session.serialize({ documents }));
   if (documents.length === 0) session.terminal.err('No resources found.\n');
-  session.terminal.out(documents.map(await loadYamlSerializer()).join(''));
+  session.terminal.out(documents.map(toYamlDocument).join(''));
 };
 
 /**

@@ -9,7 +9,6 @@ import { SELECTOR_OPTION, type SelectorOptions } from './labels';
 import type { LocalOption } from './local-read';
 import { type ListOptions, printPages, withPagingAndSearch } from './paging';
 import { LOCAL_AGENT_OPTION, listLocalVms, usesLocalAgent } from './vm-local';
-import { listUnmanagedCommand } from './vm-unmanaged';
 
 type ListVmsOptions = ListOptions & SelectorOptions & Pick<ListVmsInput, 'node' | 'state' | 'sort' | 'descending'>;
 
@@ -63,5 +62,12 @@ const listCommand: CommandFactory = (run) =>
         },
       ),
     );
+
+const listUnmanagedCommand: CommandFactory = (run) =>
+  defineCommand(
+    '--unmanaged',
+    'List the unmanaged VMs of all connected hosts. The hosts report these values, and Quorate cannot verify them.',
+    ['quorate vm list --unmanaged -o wide'],
+  ).action(run(async (session) => (await import('./vm-unmanaged')).listUnmanagedVms(session)));
 
 export const vmListCommand = withForms(listCommand, [listUnmanagedCommand]);

@@ -50,20 +50,13 @@ const formatUnmanagedVms = (vms: readonly UnmanagedVm[], { terminal }: Session):
   return `${table}\n${reasons.map((reason) => `${reason}: ${UNMANAGED_REASON_TEXTS[reason]}\n`).join('')}`;
 };
 
-export const listUnmanagedCommand: CommandFactory = (run) =>
-  defineCommand(
-    '--unmanaged',
-    'List the unmanaged VMs of all connected hosts. The hosts report these values, and Quorate cannot verify them.',
-    ['quorate vm list --unmanaged -o wide'],
-  ).action(
-    run(async (session) => {
-      const client = await session.connect();
-      const list = await client.request(ListUnmanagedVmsOutputSchema, (api, callOptions) =>
-        api.vms.listUnmanaged.query(undefined, callOptions),
-      );
-      printResult(session, list, () => formatUnmanagedVms(list.items, session));
-    }),
+export const listUnmanagedVms = async (session: Session): Promise<void> => {
+  const client = await session.connect();
+  const list = await client.request(ListUnmanagedVmsOutputSchema, (api, callOptions) =>
+    api.vms.listUnmanaged.query(undefined, callOptions),
   );
+  printResult(session, list, () => formatUnmanagedVms(list.items, session));
+};
 
 const adoptCommand: CommandFactory = (run) =>
   defineCommand(
