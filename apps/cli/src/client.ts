@@ -167,7 +167,8 @@ export const getRouter = (api: Api, { router }: ResourceKind): ResourceRouter =>
 const endpointPath = (endpoint: string): string => endpoint.slice(endpoint.indexOf(':') + 1);
 
 const parseResponse = <S extends z.ZodType>(schema: S, response: unknown): z.output<S> => {
-  const parsed = schema.safeParse(response);
+  // Most schemas parse one response, which is faster than generating a parser for them.
+  const parsed = schema.safeParse(response, { jitless: true });
   if (parsed.success) return parsed.data;
   throw new AppError('RECORD_UNREADABLE', {
     message: "this version of the CLI cannot parse the replica's response",

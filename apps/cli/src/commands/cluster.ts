@@ -36,6 +36,6 @@ export const loadClusterCommand = defineLazyGroup(
     database: async () => (await import('./cluster-status')).clusterDatabaseCommand,
     events: async () => (await import('./events')).eventsCommand,
     audit: async () => (await import('./audit')).auditCommand,
-    debug: async () => (await import('./debug')).debugBundleCommand,
+    'debug-bundle': async () => (await import('./debug')).debugBundleCommand,
   },
 );

@@ -4,7 +4,6 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { toFullName } from '@quorate/core/resources/names';
 import { type LocalVm, localVmCalls } from '@quorate/core/vms/local-calls';
 import { hasProcess } from '@quorate/core/vms/vm';
-import { vmStreams } from '@quorate/core/vms/vm-calls';
 import { parseMessage, type Wire } from '@quorate/kit/wire';
 import { findReasonForLocalAgent, withLocalAgent } from '../local-agent';
 import type { Session } from '../session';
@@ -107,6 +106,7 @@ export const stopLocalVm = (
 export const attachLocalConsole = (session: Session, name: string, handlers: ConsoleHandlers): Promise<never> =>
   withLocalAgent(session, async (wire) => {
     const { id } = await findVm(session, wire, name);
+    const { vmStreams } = await import('@quorate/core/vms/vm-calls');
     const stream = await wire.request({ name: vmStreams.serial.name, input: { id } }, { signal: handlers.signal });
     if (!(stream instanceof Duplex)) throw new AppError('INTERNAL', { message: 'the agent did not open a stream' });
     handlers.onOpen?.((bytes) => void stream.write(bytes));

@@ -2,7 +2,7 @@
 // cluster status.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ClusterStatus, ClusterStatusSchema } from '@quorate/core/api/cluster';
+import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
@@ -60,6 +60,8 @@ export const watchStatus = async (
 ): Promise<void> => {
   const { terminal, isJson } = session;
   const client = await session.connect();
+  // Every list command imports this file, and few need this schema.
+  const { ClusterStatusSchema } = await import('@quorate/core/api/cluster');
   let previousOutput = '';
   for await (const status of client.follow(
     ClusterStatusSchema,

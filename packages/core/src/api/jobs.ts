@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { JobErrorSchema } from '../jobs/job-error-schema';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { createNameSchema, RESERVED_KINDS, RESERVED_QUEUES } from '../jobs/job-names';
 import { JobPhaseSchema } from '../jobs/phase';
@@ -74,15 +75,6 @@ export const EnqueueJobSchema = z.object({
 });
 export type EnqueueJob = z.output<typeof EnqueueJobSchema>;
 export const EnqueueJobsInputSchema = z.object({ jobs: z.array(EnqueueJobSchema).min(1).max(JOB_BULK_MAX) });
-
-/** Why an attempt failed. `hint` is absent if the worker gave none. */
-export const JobErrorSchema = z.object({
-  code: z.string(),
-  message: z.string(),
-  hint: z.string().optional().describe('How to fix the error.'),
-  causes: z.array(z.string()).optional().describe('The underlying errors, outermost first.'),
-  stack: z.string().optional().describe('The stack trace. The last three attempts keep their causes and stack trace.'),
-});
 
 export const JobAttemptSchema = z.object({
   number: z.number().int().positive(),

@@ -5,6 +5,7 @@
 
 import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { JobErrorSchema } from '../jobs/job-error-schema';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { DurationSchema } from '../text/duration';
 import { DowntimeSchema } from '../vms/downtime';
@@ -24,7 +25,6 @@ import {
   VmStateSchema,
 } from '../vms/vm';
 import { VM_SETTING_FIELDS } from '../vms/vm-settings';
-import { JobErrorSchema } from './jobs';
 import { defineKind, ListResourcesInputSchema, type ResourceOf, WatchResourcesInputSchema } from './resources';
 import { DiskBytesSchema, ExpectedVmIdSchema, VmDiskInfoSchema } from './vm-disks';
 import { VmRestoreStatusSchema } from './vm-instant-restore';

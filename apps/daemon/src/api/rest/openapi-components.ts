@@ -3,13 +3,13 @@
  * schema, but a separate anonymous type for every occurrence of an inline schema.
  */
 import { ImageTaskSchema, imageKind } from '@quorate/core/api/images';
-import { JobErrorSchema } from '@quorate/core/api/jobs';
 import { networkKind } from '@quorate/core/api/networks';
 import { UpdateMetadataSchema } from '@quorate/core/api/resources';
 import { VmDiskInfoSchema } from '@quorate/core/api/vm-disks';
 import { NicRequestSchema, VmRequestSpecSchema } from '@quorate/core/api/vm-spec';
 import { VmChangeSchema, VmTaskSchema, vmKind } from '@quorate/core/api/vms';
 import { WarningsSchema } from '@quorate/core/api/warnings';
+import { JobErrorSchema } from '@quorate/core/jobs/job-error-schema';
 import { LoadBalancerSpecSchema } from '@quorate/core/networks/load-balancer';
 import { NetworkRulesSchema } from '@quorate/core/networks/network-rules';
 import { BackendCheckSchema } from '@quorate/core/networks/network-state';
