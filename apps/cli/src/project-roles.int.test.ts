@@ -90,7 +90,7 @@ describe.skipIf(installedQemu === null)('a developer', () => {
       const { status, err } = await runAsDeveloper(line);
       expect.soft(status, `${line}: ${err}`).toBe(0);
     }
-    expect((await runAsDeveloper(createImage)).err).toContain('image blank already exists');
+    expect((await runAsDeveloper(createImage)).err).toContain('image blank@shop already exists');
     await developer('image delete blank --yes');
   }, 120_000);
 
