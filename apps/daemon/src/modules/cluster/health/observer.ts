@@ -93,7 +93,7 @@ const ROLLED_BACK_VISIBLE_MS = 3_600_000;
 /** Creates the observer. `cachedMembers` is the member list from disk, which is used until etcd responds. */
 export const createObserver = (deps: ObserverDeps, cachedMembers: readonly CachedMember[]): Observer => {
   const contacts = createContacts(deps);
-  const { peerReports, peerErrors } = contacts;
+  const { peerReports } = contacts;
   const history = new Map<string, ProgressSample[]>();
   /** The members with their stored URLs. `members` has the URLs that they currently advertise. */
   let storedMembers = cachedMembers;
@@ -188,8 +188,7 @@ export const createObserver = (deps: ObserverDeps, cachedMembers: readonly Cache
       const next = buildStatus();
       isIdle = etcd !== null && etcd !== previousStatus && isSameLog(etcd, previousStatus) && isStable(next);
       if (serialize(next) !== serialize(feed.get()) || isRepublishDue(feed.get(), next)) feed.set(next);
-      const isEveryPeerFresh = peerErrors.size === 0 && [...peerReports.values()].every(({ isFresh }) => isFresh);
-      if (!isIdle || !isEveryPeerFresh || serialize(next) !== serialize(polled)) changes.set(changes.get() + 1);
+      if (!isIdle || hasSilentPeer(contacts) || serialize(next) !== serialize(polled)) changes.set(changes.get() + 1);
       polled = next;
     },
   };
@@ -267,6 +266,9 @@ const interpretStoredState = (
     members: memberList.map((member) => describeMember(member, sources)),
   };
 };
+
+const hasSilentPeer = ({ peerErrors, peerReports }: ReturnType<typeof createContacts>): boolean =>
+  peerErrors.size > 0 || [...peerReports.values()].some(({ isFresh }) => !isFresh);
 
 const isStable = ({ leaderId, joins, members }: ClusterStatus): boolean =>
   leaderId !== null && joins.length === 0 && members.every(({ phase }) => phase === 'ready');
