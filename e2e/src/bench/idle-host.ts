@@ -15,6 +15,8 @@ const SETTLE_MS = 75_000;
 const SAMPLE_EVERY_MS = 10_000;
 /** The samples cover one minute. */
 const SAMPLES = 6;
+/** On a computer without KVM, the default setting makes the agent repeat a boot test during the first minutes. */
+const CONFIG = { node: { enabled: true, accel: 'tcg' } };
 /** The commit of version 0.5.0. */
 const BASELINE = '594c470';
 
@@ -36,7 +38,7 @@ const defineIdleBenchmark = (voters: number) =>
       },
     },
     measure: (environment) =>
-      withBenchCluster(environment, { voters, overlay: true, config: { node: { enabled: true } } }, async (cluster) => {
+      withBenchCluster(environment, { voters, overlay: true, config: CONFIG }, async (cluster) => {
         const pids = cluster.replicas.flatMap(({ name, pid }) => [
           pid() ?? -1,
           cluster.networks?.host(name).pid() ?? -1,
