@@ -114,6 +114,7 @@ describe('clients under constant load', () => {
     for (const index of [0, 1]) clients.start('worker', cluster.replica(index));
     for (const index of [0, 1]) clients.start('producer', cluster.replica(index));
     await Promise.all(clients.all.map(waitForProgress));
+    expect(clients.proxy.exchanges.map(({ transport }) => transport)).toContain('socket');
   });
 
   it('get the same jobs when they retry a batch or a claim whose response was lost', async () => {

@@ -64,6 +64,7 @@ describe(`the key-value store under faults (${isolated ? 'network partition' : '
     expect(history.map(({ result }) => result.kind)).toEqual(
       expect.arrayContaining(['read', 'written', 'deleted', 'rejected', 'unknown']),
     );
+    expect(traffic.countLibraryPuts()).toBeGreaterThan(0);
     expect(findViolations(history)).toEqual([]);
   });
 });

@@ -1,13 +1,17 @@
 /**
- * An HTTP proxy between client processes and replicas. It records every tRPC mutation, and lets a drill hold a chosen
- * request or response. A drill can therefore inject a fault at a known point of a call, and verify what happened next.
+ * A proxy between client processes and replicas, for HTTP and for the API's WebSocket. It records every tRPC mutation,
+ * and lets a drill hold a chosen request or response. A drill can therefore inject a fault at a known point of a call,
+ * and verify what happened next.
  */
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { json } from 'node:stream/consumers';
 import { RELEASE_KEYS_HEADER } from '@quorate/core/api/idempotency-keys';
-import { type HttpResponse, parseJsonBody } from './http';
+import { type ClientMessage, type ServerMessage, SOCKET_PATH } from '@quorate/core/api/socket';
+import { WebSocket, WebSocketServer } from 'ws';
+import { parseJsonBody } from './http';
 import type { Replica } from './replica';
 import { waitFor } from './wait-for';
 
@@ -18,8 +22,9 @@ export type Exchange = {
   readonly procedure: string;
   readonly idempotencyKey: string | null;
   readonly input: unknown;
+  readonly transport: 'http' | 'socket';
   /** The replica's response, whether or not the client received it. Null while there is none. */
-  response: HttpResponse | null;
+  response: { readonly text: string } | null;
   /** The procedure's output. Null unless the call has succeeded. */
   output: unknown;
 };
@@ -67,6 +72,11 @@ export const startFaultProxy = async (replicas: readonly Replica[]): Promise<Fau
   const server = createServer({ keepAliveTimeout: TIMEOUT_MS }, (request, reply) => {
     forward(state, request, reply).catch(() => reply.destroy());
   });
+  const upgraded = new Set<Duplex>();
+  server.on('upgrade', (request, connection) => {
+    upgraded.add(connection.on('error', () => undefined).once('close', () => upgraded.delete(connection)));
+    upgrade(state, request, connection).catch(() => connection.destroy());
+  });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
   return {
@@ -94,24 +104,25 @@ export const startFaultProxy = async (replicas: readonly Replica[]): Promise<Fau
     close: () => {
       server.close();
       server.closeAllConnections();
+      for (const connection of upgraded) connection.destroy();
     },
   };
 };
 
-/**
- * Forwards one request. The request continues if its client disconnects, as it would behind a slow network, so replicas
- * also receive late copies of requests that the client has retried elsewhere.
- */
-const forward = async (state: ProxyState, request: IncomingMessage, reply: ServerResponse): Promise<void> => {
-  const [, client = '', replicaName, ...segments] = (request.url ?? '').split('/');
+/** Returns the parts of a request's path. Throws if the replica is blocked. */
+const route = (state: ProxyState, { url = '' }: IncomingMessage) => {
+  const [, client = '', replicaName, ...segments] = url.split('/');
   const replica = state.replicas.find(({ name }) => name === replicaName);
-  if (replica === undefined) throw new Error(`${request.url} names no replica`);
+  if (replica === undefined) throw new Error(`${url} names no replica`);
   if (state.onlyReplica !== null && replica !== state.onlyReplica) throw new Error(`${replica.name} is blocked`);
-  const isMutation = request.method === 'POST';
-  const idempotencyKey = request.headers['idempotency-key']?.toString() ?? null;
-  const input = isMutation ? await json(request) : undefined;
-  const procedure = segments.at(-1) ?? '';
-  const exchange: Exchange = { client, replica, procedure, idempotencyKey, input, response: null, output: null };
+  return { client, replica, segments };
+};
+
+type Call = Omit<Exchange, 'response' | 'output'> & { readonly isMutation: boolean; readonly disconnect: () => void };
+
+/** Records a call. `pass` resolves when the call may pass a stage. */
+const track = (state: ProxyState, { isMutation, disconnect, ...call }: Call) => {
+  const exchange: Exchange = { ...call, response: null, output: null };
   if (isMutation) state.exchanges.push(exchange);
   const pass = async (stage: Stage): Promise<void> => {
     const trap = [...state.traps].find((item) => isMutation && item.stage === stage && item.matches(exchange));
@@ -119,15 +130,35 @@ const forward = async (state: ProxyState, request: IncomingMessage, reply: Serve
       state.traps.delete(trap);
       await new Promise<void>((release) => {
         const dropResponse = (): void => {
-          reply.destroy();
+          disconnect();
           release();
         };
         trap.held = { exchange, release, dropResponse };
       });
     }
-    await state.partitions.get(client);
+    await state.partitions.get(call.client);
   };
+  return { exchange, pass };
+};
 
+/**
+ * Forwards one request. The request continues if its client disconnects, as it would behind a slow network, so replicas
+ * also receive late copies of requests that the client has retried elsewhere.
+ */
+const forward = async (state: ProxyState, request: IncomingMessage, reply: ServerResponse): Promise<void> => {
+  const { client, replica, segments } = route(state, request);
+  const isMutation = request.method === 'POST';
+  const input = isMutation ? await json(request) : undefined;
+  const { exchange, pass } = track(state, {
+    client,
+    replica,
+    input,
+    isMutation,
+    procedure: segments.at(-1) ?? '',
+    idempotencyKey: request.headers['idempotency-key']?.toString() ?? null,
+    transport: 'http',
+    disconnect: () => void reply.destroy(),
+  });
   await pass('request');
   const response = await replica.call({
     method: isMutation ? 'POST' : 'GET',
@@ -148,4 +179,61 @@ const forward = async (state: ProxyState, request: IncomingMessage, reply: Serve
     ...(retryAfter === undefined ? {} : { 'retry-after': retryAfter }),
   });
   reply.end(response.text);
+};
+
+const upgrade = async (state: ProxyState, request: IncomingMessage, connection: Duplex): Promise<void> => {
+  const { client, replica } = route(state, request);
+  await state.partitions.get(client);
+  const upstream = new WebSocket(replica.publicUrl + SOCKET_PATH, { agent: replica.webSocketAgent });
+  upstream.on('error', () => undefined).once('close', () => connection.destroy());
+  await once(upstream, 'open');
+  new WebSocketServer({ noServer: true }).handleUpgrade(request, connection, Buffer.alloc(0), (socket) =>
+    relay(state, request, { socket, upstream }),
+  );
+};
+
+/** Relays the calls on one WebSocket. As in `forward`, a call continues if its client stops it or disconnects. */
+const relay = (
+  state: ProxyState,
+  request: IncomingMessage,
+  sockets: Record<'socket' | 'upstream', WebSocket>,
+): void => {
+  const { socket, upstream } = sockets;
+  /** A held call is overtaken by later calls, so each call gets a new ID when it is forwarded. */
+  const receivers: ((message: ServerMessage) => void)[] = [];
+  const disconnect = (): void => socket.terminate();
+  const forwardCall = async (text: string): Promise<void> => {
+    const { client, replica } = route(state, request);
+    const [line = '', inputText] = text.split('\n');
+    const call = JSON.parse(line) as ClientMessage;
+    if (call.type !== 'query' && call.type !== 'mutation') return;
+    const { exchange, pass } = track(state, {
+      client,
+      replica,
+      disconnect,
+      input: inputText ? JSON.parse(inputText) : undefined,
+      isMutation: call.type === 'mutation',
+      procedure: call.path,
+      idempotencyKey: call.key ?? null,
+      transport: 'socket',
+    });
+    await pass('request');
+    const response = await new Promise<ServerMessage>((resolve) =>
+      upstream.send(`${JSON.stringify({ ...call, id: receivers.push(resolve) })}\n${inputText}`),
+    );
+    exchange.response = { text: JSON.stringify({ ...response, id: call.id }) };
+    exchange.output = response.type === 'result' ? (response.data ?? null) : null;
+    await pass('response');
+    socket.send(exchange.response.text);
+  };
+  const forwardPulse = async (text: string): Promise<void> => {
+    await state.partitions.get(route(state, request).client);
+    socket.send(text);
+  };
+  socket.on('error', disconnect).on('message', (bytes) => void forwardCall(String(bytes)).catch(disconnect));
+  upstream.on('message', (bytes) => {
+    const message = JSON.parse(String(bytes)) as ServerMessage;
+    if (message.type === 'pulse') forwardPulse(String(bytes)).catch(disconnect);
+    else if ('id' in message) receivers[message.id - 1]?.(message);
+  });
 };

@@ -73,6 +73,8 @@ export type Replica = ReplicaProcess & {
   /** Writes quorate.yaml unless it exists. A join or a test may have changed the existing file. */
   readonly ensureConfig: () => void;
   readonly call: (call: HttpRequest) => Promise<HttpResponse>;
+  /** Connects a WebSocket to the public listener, even if a network namespace hides `publicUrl` from the test. */
+  readonly webSocketAgent: Agent;
   /** Calls a tRPC query over the admin socket, which avoids the cost of starting the CLI. Throws if the call fails. */
   readonly query: (procedure: string, input?: object, options?: Pick<HttpRequest, 'timeoutMs'>) => Promise<unknown>;
   /** Calls a tRPC mutation over the admin socket. Throws if the call fails. */
@@ -146,6 +148,7 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
       writeFileSync(configFile, text, { mode: 0o600 });
     },
     call: (call) => sendHttpRequest(target, { agent, ...call }),
+    webSocketAgent: new (isTls ? TlsAgent : Agent)({ ...target, rejectUnauthorized: false }),
     query: (procedure, input, options) =>
       callAdminSocket({
         ...options,

@@ -1,7 +1,8 @@
 /** Sends random gets, puts, compare-and-sets and deletions to all replicas, and records their history. */
 import { randomInt, randomUUID } from 'node:crypto';
 import { toClientError } from '@quorate/client/client-error';
-import { createNodeClient } from '@quorate/client/node-client';
+import { createNodeClient, openNodeSocket } from '@quorate/client/node-client';
+import type { ClientPorts } from '@quorate/client/ports';
 import { isMaybeAppliedError } from '@quorate/client/unknown-outcome';
 import { GetKvOutputSchema, PutKvOutputSchema } from '@quorate/core/api/kv';
 import { ProblemSchema } from '@quorate/core/errors/problem';
@@ -56,6 +57,7 @@ export const startKvOperations = (cluster: Pick<Cluster, 'replicas' | 'replica' 
   const unknownCounts = new Map<string, number>();
   const seenVersions = new Map<string, number>();
   let keySet = 0;
+  let libraryPuts = 0;
   const stopping = new AbortController();
 
   const send = async (key: string, request: KvRequest, idempotencyKey: string | null): Promise<KvResult> => {
@@ -93,8 +95,13 @@ export const startKvOperations = (cluster: Pick<Cluster, 'replicas' | 'replica' 
     const { signal } = stopping;
     // A client never fails back, so each set of keys gets a new client.
     while (!signal.aborted) {
-      const { kv } = createNodeClient<AppRouter>({ endpoints, credentials: token }).api;
-      const callOnce = () => record((key, request) => callLibrary(kv, { key, request }, signal));
+      const { kv } = createNodeClient<AppRouter>({ endpoints, credentials: token, ports: createPorts(cluster) }).api;
+      const callOnce = () =>
+        record(async (key, request) => {
+          const result = await callLibrary(kv, { key, request }, signal);
+          if (result?.kind === 'written') libraryPuts += 1;
+          return result;
+        });
       const ownKeySet = keySet;
       while (keySet === ownKeySet && !signal.aborted)
         await Promise.all(Array.from({ length: CALLS_PER_BURST }, callOnce));
@@ -111,6 +118,8 @@ export const startKvOperations = (cluster: Pick<Cluster, 'replicas' | 'replica' 
     /** Counts the acknowledged puts that started after a time on the clock of `performance.now`. */
     countPutsSince: (sinceMs: number): number =>
       history.filter(({ result, startMs }) => result.kind === 'written' && startMs > sinceMs).length,
+    /** Counts the puts that the client library has had acknowledged. */
+    countLibraryPuts: (): number => libraryPuts,
     /** Switches to new keys, on which further outcomes may stay unknown. */
     useNewKeys: (): void => {
       keySet += 1;
@@ -119,6 +128,20 @@ export const startKvOperations = (cluster: Pick<Cluster, 'replicas' | 'replica' 
       stopping.abort();
       await callers;
       return history;
+    },
+  };
+};
+
+/** Connects the library to replicas that run in network namespaces, where the test cannot reach their URLs. */
+const createPorts = ({ replicas }: Pick<Cluster, 'replicas'>): Partial<ClientPorts> => {
+  const findReplica = (url: string) => replicas.find(({ publicUrl }) => new URL(publicUrl).host === new URL(url).host);
+  return {
+    openSocket: (url) => openNodeSocket(url, findReplica(url)?.webSocketAgent),
+    fetch: async (url, { headers, body }) => {
+      const { pathname, search } = new URL(url);
+      const call = { path: pathname + search, headers, body: body && JSON.parse(body) };
+      const response = await findReplica(url)?.call({ ...call, method: body ? 'POST' : 'GET' });
+      return new Response(response?.text, { status: response?.status ?? 502 });
     },
   };
 };

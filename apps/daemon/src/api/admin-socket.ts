@@ -9,8 +9,8 @@
 import { chmod, mkdir, mkdtemp, rename, rm, stat } from 'node:fs/promises';
 import net from 'node:net';
 import path from 'node:path';
-import { FindReplicasInputSchema } from '@quorate/core/cluster/replica-addresses';
 import { RELEASE_KEYS_HEADER } from '@quorate/core/api/idempotency-keys';
+import { FindReplicasInputSchema } from '@quorate/core/cluster/replica-addresses';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
