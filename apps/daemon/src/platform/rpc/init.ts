@@ -196,8 +196,7 @@ export type ProcedureMeta = {
   readonly isOneWrite?: true;
   /**
    * Set if the mutation's service commits concurrent calls in one transaction, with the records of each call's
-   * `idempotency.groupMember`.
-   * Such a call writes no budget charge, so project members must have no access.
+   * `idempotency.groupMember`. Such a call writes no budget charge, so project members must have no access.
    */
   readonly isGroupCommit?: true;
   /**
