@@ -91,22 +91,7 @@ export const createStateSender = (context: SenderContext, deps: SenderDeps) => {
     queues.set(delivery.project, queue);
     queue(`${network} ${node}`);
   };
-  const listTargets = (network: string): Set<string> =>
-    new Set([...(getStates()?.networks.get(network)?.nodes ?? []), ...(deliveries.get(network)?.keys() ?? [])]);
-  const requestAll = (network: string): void => {
-    const connected = new Set(links.connectedNodes());
-    for (const node of listTargets(network))
-      if (connected.has(node)) request(network, node, open(network, node).writes.size > 0);
-  };
-  const announce = startReconciler(context, {
-    name: 'new-members',
-    concurrency: Number.POSITIVE_INFINITY,
-    reconcile: async (network, signal) => {
-      requestAll(network);
-      await context.clock.sleep(listTargets(network).size * ANNOUNCE_MS_PER_NODE, signal);
-      return undefined;
-    },
-  });
+  const { requestAll, announce } = createFanOut(context, all, request);
   // The next report of the node causes the updates.
   links.onConnected((node) => {
     for (const delivery of [...deliveries.values()].flatMap((byNode) => byNode.get(node) ?? [])) delivery.isDue = true;
@@ -161,6 +146,31 @@ export const createStateSender = (context: SenderContext, deps: SenderDeps) => {
       await Promise.all([...(isPeersCurrent ? [] : [PEERS_ID]), ...networks].map(sendOne));
     },
   };
+};
+
+/** `requestAll` sends a network to all of its nodes immediately, and `announce` does so in batches. */
+const createFanOut = (
+  context: SenderContext,
+  { deliveries, getStates, links, open }: Deliveries,
+  request: (network: string, node: string, isDue: boolean) => void,
+) => {
+  const listTargets = (network: string): Set<string> =>
+    new Set([...(getStates()?.networks.get(network)?.nodes ?? []), ...(deliveries.get(network)?.keys() ?? [])]);
+  const requestAll = (network: string): void => {
+    const connected = new Set(links.connectedNodes());
+    for (const node of listTargets(network))
+      if (connected.has(node)) request(network, node, open(network, node).writes.size > 0);
+  };
+  const announce = startReconciler(context, {
+    name: 'new-members',
+    concurrency: Number.POSITIVE_INFINITY,
+    reconcile: async (network, signal) => {
+      requestAll(network);
+      await context.clock.sleep(listTargets(network).size * ANNOUNCE_MS_PER_NODE, signal);
+      return undefined;
+    },
+  });
+  return { requestAll, announce };
 };
 
 /** Returns the networks to send to the node again, and forgets those that the node neither has nor needs. */

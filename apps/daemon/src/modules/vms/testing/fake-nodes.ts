@@ -322,10 +322,8 @@ const linkNode = (node: FakeNode, replica: ReturnType<typeof createLinks>) => {
   handle(vmCalls.counters, async () => ({ vms: [...node.vms.keys()].map((id) => ({ ...SAMPLE, id })) }));
   handle(vmCalls.specs, async ({ unlessDigest }) => {
     requireAlive();
-    return omitIfUnchanged(
-      [...node.vms.values()].map((vm) => ({ ...vm, status: toStatus(vm) })),
-      unlessDigest,
-    );
+    const vms = [...node.vms.values()].map((vm) => ({ ...vm, status: toStatus(vm) }));
+    return omitIfUnchanged(vms, unlessDigest);
   });
   handle(vmCalls.storeSigned, async ({ vms }) => {
     requireAlive();
