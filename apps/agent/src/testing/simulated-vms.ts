@@ -1,12 +1,12 @@
 /** The VMs of a simulated node. They start instantly and have no QEMU, but HA VMs hold claims like real ones. */
 import { randomUUID } from 'node:crypto';
 import { toChangeError } from '@quorate/core/vms/change-result';
-import { omitIfUnchanged } from '@quorate/core/vms/copies-digest';
 import { chooseSignedVm, type SignedVm } from '@quorate/core/vms/signed-vm';
 import { type ChangeResult, hasProcess, type ProcessState, type VmSpec, type VmStatus } from '@quorate/core/vms/vm';
 import { type DesiredVm, vmCalls, vmRequests } from '@quorate/core/vms/vm-calls';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { createClaimService } from '../claims';
+import { omitIfUnchanged } from '../client/copies-digest';
 import type { AgentContext } from '../context';
 import { createStatusReporter } from '../vms/status-reporter';
 import { SIMULATED_PROCESS } from './simulated-processes';

@@ -4,7 +4,6 @@
  */
 
 import { join } from 'node:path';
-import { omitIfUnchanged } from '@quorate/core/vms/copies-digest';
 import { firmwareCalls } from '@quorate/core/vms/firmware';
 import { seedCalls } from '@quorate/core/vms/seed-calls';
 import type { SignedVm } from '@quorate/core/vms/signed-vm';
@@ -17,6 +16,7 @@ import { readProcessStartTime } from '@quorate/kit/process-info';
 import { FILES } from '@quorate/qemu/arguments';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
+import { omitIfUnchanged } from '../client/copies-digest';
 import type { AgentContext, CallContext } from '../context';
 import { type FirmwareService, startFirmwareService } from '../firmware/service';
 import type { RunningVm } from '../networks/hot-plug';

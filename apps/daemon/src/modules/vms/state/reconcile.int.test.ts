@@ -1,8 +1,8 @@
 /** Tests how VM records are reconciled with what nodes report, against real etcd and with stubbed nodes. */
 
 import { randomUUID } from 'node:crypto';
+import { omitIfUnchanged } from '@quorate/agent/client/copies-digest';
 import { getDefaultNetwork } from '@quorate/core/networks/network';
-import { omitIfUnchanged } from '@quorate/core/vms/copies-digest';
 import { NO_PLACEMENT_RULES } from '@quorate/core/vms/placement-rules';
 import { VmNicSchema, type VmSpec } from '@quorate/core/vms/vm';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';

@@ -4,12 +4,12 @@
  * runs when a node connects, after a job fails, and when an unconfirmed record leaves a node.
  */
 
+import { getCopiesDigest } from '@quorate/agent/client/copies-digest';
 import type { UnmanagedReason, UnmanagedVm } from '@quorate/core/api/unmanaged-vms';
 import type { VmTask } from '@quorate/core/api/vms';
 import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
-import { getCopiesDigest } from '@quorate/core/vms/copies-digest';
 import { hasProcess, type VmSpec, type VmStatus } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';

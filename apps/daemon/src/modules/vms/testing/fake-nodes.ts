@@ -5,6 +5,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
+import { omitIfUnchanged } from '@quorate/agent/client/copies-digest';
 import { createLinks } from '@quorate/agent/client/links';
 import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import { createStatusReporter } from '@quorate/agent/vms/status-reporter';
@@ -13,7 +14,6 @@ import { X86_CAPABILITIES } from '@quorate/core/placement/testing/placement-clus
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { toChangeError } from '@quorate/core/vms/change-result';
 import { claimRequests, type ProcessRef } from '@quorate/core/vms/claims';
-import { omitIfUnchanged } from '@quorate/core/vms/copies-digest';
 import { chooseSignedVm, type SignedVm } from '@quorate/core/vms/signed-vm';
 import type { ChangeResult, ProcessState, VmSpec, VmStatus } from '@quorate/core/vms/vm';
 import { type DesiredVm, vmCalls, vmRequests } from '@quorate/core/vms/vm-calls';
