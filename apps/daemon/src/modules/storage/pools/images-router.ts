@@ -15,6 +15,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext } from '../../../platform/rpc/procedures';
+import { NEW_NAME } from '../../../platform/rpc/project-access';
 import { BY_PRIVATE_IMAGE, isUploadOf, NEW_IMAGE } from '../../resources/admission/route-rules';
 import { BY_VISIBLE_IMAGE, prepareRedactImage } from '../../resources/admission/shared-resources';
 import { createResourceRoutes } from '../../resources/api/routes';
@@ -78,7 +79,7 @@ export const imagesRouter = t.router({
 
   import: operatorProcedure
     .meta({
-      project: NEW_IMAGE,
+      project: { ...NEW_IMAGE, names: [NEW_NAME] },
       rest: {
         ...rest,
         method: 'POST',
