@@ -14,7 +14,7 @@ export type Notice =
 type Receiver = (notice: Notice) => void;
 
 export type SocketConnection = {
-  /** Returns false once the connection takes no new requests. It closes by itself when its requests have ended. */
+  /** Returns false if the connection accepts no new requests. Such a connection closes after its last request. */
   readonly isUsable: () => boolean;
   readonly countOpen: () => number;
   /** Sends a request, at the latest after the handshake. Returns a function that stops the request if it is open. */
