@@ -115,7 +115,7 @@ export const provisionVmResources = async (
     }),
   );
   const [image] = await Promise.all([imageAdded, addPool(cluster)]);
-  return `every replica is a node, with the storage pool "${SHARED_POOL}" and the image ${image}`;
+  return `every host runs VMs, with the storage pool "${SHARED_POOL}" and the image ${image}`;
 };
 
 const addPool = async (cluster: Cluster): Promise<void> => {
