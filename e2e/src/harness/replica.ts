@@ -102,6 +102,7 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
     ? { socketPath: spec.network.publicSocket, isTls }
     : { host: address.host, port: address.publicPort, isTls };
   const agent = new (isTls ? TlsAgent : Agent)({ keepAlive: true, maxSockets: 32 });
+  const webSocketOptions = { ...target, rejectUnauthorized: false, keepAlive: false };
   const run = (command: readonly string[], options: RunOptions) =>
     runCommand([...enter, process.execPath, ...command], { ...options, env: childEnv(options.env) });
   const daemon = createReplicaProcess(group, {
@@ -148,7 +149,7 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
       writeFileSync(configFile, text, { mode: 0o600 });
     },
     call: (call) => sendHttpRequest(target, { agent, ...call }),
-    webSocketAgent: new (isTls ? TlsAgent : Agent)({ ...target, rejectUnauthorized: false }),
+    webSocketAgent: isTls ? new TlsAgent(webSocketOptions) : new Agent(webSocketOptions),
     query: (procedure, input, options) =>
       callAdminSocket({
         ...options,
