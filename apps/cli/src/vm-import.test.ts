@@ -4,7 +4,6 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import type { Job } from '@quorate/core/api/jobs';
-import { AppError } from '@quorate/core/errors/app-error';
 import { buildVma } from '@quorate/core/vm-import/testing/build-vma';
 import type { UploadPosition } from '@quorate/core/vms/vm-import-calls';
 import { servePublic } from '@quorate/daemon/api/testing/serve-public';
@@ -64,7 +63,7 @@ const connect = async (
       },
       importStatus: async (...args) => {
         if (isStarted && vms.importStatus) return vms.importStatus(...args);
-        throw new AppError('NOT_FOUND', { message: 'VM shop is not being imported' });
+        return null;
       },
     },
   });
@@ -126,7 +125,7 @@ describe('quorate vm import', () => {
   });
 
   it('fails with the error of a job that ends during the upload, also with --no-wait', async () => {
-    const importStatus = () => Promise.reject(new AppError('NOT_FOUND', { message: 'VM shop is not being imported' }));
+    const importStatus = async () => null;
     const error = { code: 'OVA_INVALID', message: 'the disk does not match the manifest' };
     const { quorate } = await connect({ importStatus }, [{ phase: 'failed', error }]);
     const { status, err } = await quorate('vm import - --no-wait');

@@ -19,9 +19,9 @@ export type SourceExtent = Extent & { readonly release?: () => void };
 
 export type UploadImportPorts = {
   /** Calls `importStatus` of the upload's router. Throws AppError. */
-  readonly getStatus: () => Promise<VmImportStatus>;
+  readonly getStatus: () => Promise<VmImportStatus | null>;
   /** Sends a PUT request to the replica that responded last, and returns the response. Throws AppError. */
-  readonly send: (path: string, body: readonly Uint8Array[], signal: AbortSignal) => Promise<VmImportStatus>;
+  readonly send: (path: string, body: readonly Uint8Array[], signal: AbortSignal) => Promise<VmImportStatus | null>;
   readonly onStatus: (status: VmImportStatus) => void;
   /** Waits, and throws if the upload is canceled. */
   readonly sleep: (ms: number) => Promise<void>;
@@ -61,12 +61,13 @@ export const uploadImport = async (upload: Upload, ports: UploadImportPorts): Pr
   const { jobId } = upload;
   const cursor = createCursor(upload.parts);
   const tolerate = createFailureFilter();
-  let status: VmImportStatus | null = null;
+  /** Undefined if it must be read again, and null if the job has ended. */
+  let status: VmImportStatus | null | undefined;
   try {
     for (let delayMs = DELAY_MS.first; ; ) {
-      status ??= await ports.getStatus().catch(tolerate.failure);
-      if (tolerate.hasJobEnded() || (status !== null && status.jobId !== jobId)) return false;
-      if (status !== null) ports.onStatus(status);
+      if (status === undefined) status = await ports.getStatus().catch(tolerate.failure);
+      if (status === null || (status !== undefined && status.jobId !== jobId)) return false;
+      if (status !== undefined) ports.onStatus(status);
       const position: UploadPosition | undefined = status?.position;
       if (position?.state === 'received') return true;
       if (position?.state === 'receiving') {
@@ -77,11 +78,11 @@ export const uploadImport = async (upload: Upload, ports: UploadImportPorts): Pr
         status = await ports
           .send(path, encodeBatch(batch, offset), timeout)
           .catch((error: unknown) => tolerate.failure(timeout.aborted ? timeoutError() : error));
-      } else status = null;
+      } else status = undefined;
       const hasAdvanced = position?.state !== 'receiving' ? position !== undefined : cursor.hasAdvanced();
-      if (hasAdvanced || status !== null) tolerate.reset();
-      if (status === null) await ports.sleep(delayMs);
-      delayMs = status === null ? Math.min(DELAY_MS.max, 2 * delayMs) : DELAY_MS.first;
+      if (hasAdvanced || status !== undefined) tolerate.reset();
+      if (status === undefined) await ports.sleep(delayMs);
+      delayMs = status === undefined ? Math.min(DELAY_MS.max, 2 * delayMs) : DELAY_MS.first;
     }
   } finally {
     cursor.close();
@@ -102,26 +103,24 @@ const encodeBatch = ({ extents, end }: Batch, offset: number): Uint8Array[] => {
   ]);
 };
 
-/** `failure` returns null for an error after which the upload continues, and throws any other error. */
+/** `failure` returns undefined if the upload continues and null if the job has ended, and throws any other error. */
 const createFailureFilter = () => {
   let failingSinceMs: number | null = null;
   let rejections = 0;
-  let hasJobEnded = false;
   return {
-    failure: (error: unknown): null => {
+    failure: (error: unknown): null | undefined => {
       if (!isAppError(error)) throw error;
-      hasJobEnded = error.code === 'NOT_FOUND';
+      if (error.code === 'NOT_FOUND') return null;
       const isTemporary = isRetryableCode(error.code) || [429, 503].includes(getErrorDefinition(error.code).http);
       if (!isTemporary) rejections += 1;
       failingSinceMs ??= performance.now();
       if (rejections > MAX_REJECTIONS || performance.now() - failingSinceMs > IMPORT_IDLE_TIMEOUT_MS) throw error;
-      return null;
+      return undefined;
     },
     reset: (): void => {
       failingSinceMs = null;
       rejections = 0;
     },
-    hasJobEnded: () => hasJobEnded,
   };
 };
 

@@ -3,7 +3,7 @@
 import { Readable } from 'node:stream';
 import { type Upload as ClientUpload, type UploadImportPorts, uploadImport } from '@quorate/client/upload-import';
 import { JobSchema } from '@quorate/core/api/jobs';
-import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
+import { OptionalImportStatusSchema } from '@quorate/core/api/vm-import';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { formatDuration } from '@quorate/core/text/duration';
 import { IMPORT_IDLE_TIMEOUT_MS } from '@quorate/core/vms/vm-import-calls';
@@ -38,7 +38,7 @@ export const uploadSource = async (session: Session, client: QuorateClient, uplo
     getStatus: () => getStatus(client, upload),
     send: (path, pieces, timeout) => {
       const sizeBytes = pieces.reduce((sum, { length }) => sum + length, 0);
-      return client.putFile(VmImportStatusSchema, { path, body: Readable.from(pieces), sizeBytes }, timeout);
+      return client.putFile(OptionalImportStatusSchema, { path, body: Readable.from(pieces), sizeBytes }, timeout);
     },
     onStatus: ({ progress }) => progress?.message && !isJson && display.update(progress),
     sleep: (ms) => systemClock.sleep(ms, signal),
@@ -70,7 +70,9 @@ const requestCancellation = (client: QuorateClient, id: string) =>
   client.request(JobSchema, (api, callOptions) => api.jobs.cancel.mutate({ id }, callOptions));
 
 const getStatus = (client: QuorateClient, { router, task: { name } }: Upload) =>
-  client.request(VmImportStatusSchema, (api, callOptions) => api[router].importStatus.query({ name }, callOptions));
+  client.request(OptionalImportStatusSchema, (api, callOptions) =>
+    api[router].importStatus.query({ name }, callOptions),
+  );
 
 /** Cancels an interrupted import that cannot be resumed, unless its upload is complete. Returns the outcome as text. */
 const cancelAfterInterruption = async (interrupted: Session, upload: Upload): Promise<string> => {
@@ -80,7 +82,9 @@ const cancelAfterInterruption = async (interrupted: Session, upload: Upload): Pr
   const session = createSession({ ...interrupted, signal }, interrupted.options);
   try {
     const client = await session.connect();
-    if ((await getStatus(client, upload)).position.state === 'received')
+    const status = await getStatus(client, upload);
+    if (status === null) return `The import has ended. To see its result, run "quorate job show ${jobId}".`;
+    if (status.position.state === 'received')
       return `The upload is complete, and job ${jobId} continues. To cancel it, run "quorate job cancel ${jobId}".`;
     await requestCancellation(client, jobId);
     await followTask(session, client, { jobId, display: upload.display }).catch(() => undefined);

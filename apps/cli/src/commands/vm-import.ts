@@ -4,13 +4,13 @@ import { createHash } from 'node:crypto';
 import {
   type ImportVmInput,
   ImportVmInputSchema,
+  OptionalImportStatusSchema,
   suggestVmName,
   type VmImportPlan,
   VmImportPlanSchema,
-  VmImportStatusSchema,
 } from '@quorate/core/api/vm-import';
 import { NamedVmSchema, type Vm, type VmTask, VmTaskSchema, vmKind } from '@quorate/core/api/vms';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { AppError } from '@quorate/core/errors/app-error';
 import { toBytes } from '@quorate/core/resources/size';
 import { describeImportResult } from '@quorate/core/vms/import-confirmation';
 import { DiskBusSchema, FullNameSchema, NicModelSchema } from '@quorate/core/vms/vm';
@@ -105,9 +105,9 @@ const buildRequest = ({ hardware, parts, version }: Source, options: ImportOptio
 
 /** Returns the import that an earlier run of the same command has started, or null. */
 const findResumable = async (client: QuorateClient, { name, resumeKey }: ImportVmInput) => {
-  const status = await client
-    .request(VmImportStatusSchema, (api, callOptions) => api.vms.importStatus.query({ name }, callOptions))
-    .catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
+  const status = await client.request(OptionalImportStatusSchema, (api, callOptions) =>
+    api.vms.importStatus.query({ name }, callOptions),
+  );
   if (status === null || status.resumeKey === resumeKey) return status;
   throw new AppError('CONFLICT', {
     message: `VM ${status.name} is already being imported, from another source or with other options`,

@@ -235,7 +235,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
 
   it("answers every read with the caller's own resources only", async () => {
     const withoutNames = [
-      ...['devices.list', 'devices.watch', 'imageCatalogs.list'],
+      ...['devices.list', 'devices.watch', 'imageCatalogs.list', 'images.importStatus'],
       'projects.list',
       'projects.get',
       'projects.watch',
@@ -251,8 +251,8 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     for (const route of answeringRoutes.filter(({ type }) => type !== 'mutation')) {
       const { procedure } = route;
       const token = route.projectRole === 'viewer' ? viewer : shop.token;
-      // The cluster has one node, so a migration has no target. The image's import has ended.
-      const code = { 'vms.planMigration': 'NODE_UNSCHEDULABLE', 'images.importStatus': 'NOT_FOUND' }[procedure] ?? 'OK';
+      // The cluster has one node, so a migration has no target.
+      const code = procedure === 'vms.planMigration' ? 'NODE_UNSCHEDULABLE' : 'OK';
       const { text } = await check({ token, procedure, input: toInput(route), transport: 'REST' }, [code]);
       if (isResourceRoute(route) && !withoutNames.includes(procedure))
         expect.soft(text, procedure).toMatch(/mine[.@]shop/);

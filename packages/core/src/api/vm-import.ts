@@ -157,6 +157,8 @@ export const VmImportStatusSchema = z.object({
   progress: z.object({ message: z.string(), percent: z.number().nullable() }).nullable(),
 });
 export type VmImportStatus = z.infer<typeof VmImportStatusSchema>;
+/** Null if no import is running. The end of an import is an ordinary answer, because its client waits for it. */
+export const OptionalImportStatusSchema = VmImportStatusSchema.nullable();
 /** The routes that take the content of an import, by the router whose `importStatus` reports its position. */
 export const IMPORT_CONTENT_PATHS = {
   vms: '/v1/vm-imports/{name}/content',

@@ -1,5 +1,5 @@
 /** The routes that pass the content of an imported VM or image to its node. The replica stores nothing. */
-import { IMPORT_CONTENT_PATHS, VmImportStatusSchema } from '@quorate/core/api/vm-import';
+import { IMPORT_CONTENT_PATHS, OptionalImportStatusSchema } from '@quorate/core/api/vm-import';
 import { AppError } from '@quorate/core/errors/app-error';
 import { UploadRangeSchema } from '@quorate/core/vms/vm-import-calls';
 import type { FastifyInstance } from 'fastify';
@@ -23,12 +23,16 @@ export const addImportContentRoutes = (scope: FastifyInstance, deps: FileRouteDe
         // The procedure checks the caller's role and scope, and resolves the name.
         const getRawInput = async () => request.params;
         const call = callProcedure({ ctx, path: `${router}.importStatus`, getRawInput }, reply);
-        const { name, node, jobId } = VmImportStatusSchema.parse(await call.result);
+        const status = OptionalImportStatusSchema.parse(await call.result);
         const range = QuerySchema.parse(request.query);
         const { services } = ctx;
         if (services === null) throw new AppError('STARTING', { message: 'this replica is still starting' });
-        if (range.jobId !== jobId)
-          throw new AppError('NOT_FOUND', { message: `job ${range.jobId} no longer imports ${name}` });
+        if (status?.jobId !== range.jobId)
+          throw new AppError('NOT_FOUND', {
+            message: `job ${range.jobId} is not running this import`,
+            hint: 'Run "quorate job list" to see the result of an import that has ended.',
+          });
+        const { name, node } = status;
         return async (body) => {
           await services.vms.uploadImport({ node, range, body }, call.signal);
           return reply.send(await services[router].importStatus(name, call.signal));

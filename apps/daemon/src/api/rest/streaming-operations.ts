@@ -4,7 +4,7 @@
  */
 import { ImportedSnapshotSchema } from '@quorate/core/api/backups';
 import { StoredFileSchema } from '@quorate/core/api/files';
-import { IMPORT_CONTENT_PATHS, type ImportRouter, VmImportStatusSchema } from '@quorate/core/api/vm-import';
+import { IMPORT_CONTENT_PATHS, type ImportRouter, OptionalImportStatusSchema } from '@quorate/core/api/vm-import';
 import { ManifestSchema } from '@quorate/core/cluster-backups/snapshots/manifest';
 import * as z from 'zod';
 import { VM_BACKUP_CONTENT_PATH } from '../../modules/vm-backups/file-restore-router';
@@ -86,7 +86,7 @@ const describeImportContent = (router: ImportRouter, summary: string) =>
     ],
     requestBody: { required: true, content: binary },
     responses: {
-      200: { description: 'The node has taken the range.', content: json(VmImportStatusSchema) },
+      200: { description: 'The node has taken the range.', content: json(OptionalImportStatusSchema) },
       default: problem,
     },
   }) as const;

@@ -5,7 +5,7 @@
 import { toClientError } from '@quorate/client/client-error';
 import { toResponseError, unreachableError } from '@quorate/client/exchange';
 import { type Upload, type UploadImportPorts, uploadImport } from '@quorate/client/upload-import';
-import { type ImportRouter, VmImportStatusSchema } from '@quorate/core/api/vm-import';
+import { type ImportRouter, OptionalImportStatusSchema } from '@quorate/core/api/vm-import';
 import { tryParseJson } from '@quorate/core/text/json';
 import { useMutation } from '@tanstack/react-query';
 import { type Api, useClient } from '../../lib/api-context';
@@ -53,5 +53,5 @@ const send = async (
     .then(async (received) => ({ response: received, text: await received.text() }))
     .catch(() => Promise.reject(unreachableError(url, 'connection lost')));
   if (!response.ok) throw toResponseError(response, tryParseJson(text), url);
-  return VmImportStatusSchema.parse(tryParseJson(text));
+  return OptionalImportStatusSchema.parse(tryParseJson(text));
 };

@@ -6,7 +6,6 @@ import { randomUUID } from 'node:crypto';
 import { REDUNDANT_CONDITION } from '@quorate/core/api/images';
 import type { VmImportStatus } from '@quorate/core/api/vm-import';
 import { isPublicImage } from '@quorate/core/catalog/public-images';
-import { AppError } from '@quorate/core/errors/app-error';
 import { isInService, type NodeInfo } from '@quorate/core/nodes/node';
 import type { Condition } from '@quorate/core/resources/metadata';
 import { LOCAL_POOL } from '@quorate/core/storage/pool-types';
@@ -46,15 +45,15 @@ const NOT_REDUNDANT = {
   message: 'The image does not survive the loss of a host yet. Keep the original file until a second host has a copy.',
 } as const;
 
-/** Returns which data an import needs next. Throws `NOT_FOUND` unless the import is active, or `NODE_UNREACHABLE`. */
-export const getUploadStatus = async (deps: PoolsDeps, name: string, signal: AbortSignal): Promise<VmImportStatus> => {
+/** Returns which data an import needs next, or null unless the import is active. Throws `NODE_UNREACHABLE`. */
+export const getUploadStatus = async (
+  deps: PoolsDeps,
+  name: string,
+  signal: AbortSignal,
+): Promise<VmImportStatus | null> => {
   const record = (await deps.store.images.get(name, signal))?.value;
   const { jobId = '', upload } = record?.phase === 'importing' ? record : {};
-  if (upload === undefined || (await deps.queue.jobFactory.isFinished(jobId, signal)))
-    throw new AppError('NOT_FOUND', {
-      message: `image ${name} is not being uploaded`,
-      hint: 'Run "quorate job list" to see the result of an import that has ended.',
-    });
+  if (upload === undefined || (await deps.queue.jobFactory.isFinished(jobId, signal))) return null;
   const { node = '', resumeKey = null } = upload;
   const position =
     node === ''

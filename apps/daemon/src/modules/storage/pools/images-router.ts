@@ -9,7 +9,7 @@ import {
   imageFileName,
   imageKind,
 } from '@quorate/core/api/images';
-import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
+import { OptionalImportStatusSchema } from '@quorate/core/api/vm-import';
 import { isBuildName } from '@quorate/core/catalog/catalogs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getLocalName } from '@quorate/core/resources/names';
@@ -102,11 +102,11 @@ export const imagesRouter = t.router({
         ...rest,
         method: 'GET',
         path: '/v1/image-imports/{name}',
-        summary: 'Show which data the running import of an image needs next',
+        summary: 'Show which data the running import of an image needs next, or null',
       },
     })
     .input(imageKind.namedSchema)
-    .output(VmImportStatusSchema)
+    .output(OptionalImportStatusSchema)
     .query(({ ctx, input, signal }) => ctx.services.images.importStatus(input.name, signal ?? ctx.closing)),
 
   copy: operatorProcedure

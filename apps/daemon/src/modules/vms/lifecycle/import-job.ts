@@ -49,15 +49,11 @@ const NODE_WAIT_MS = 2 * 60_000;
 const NODE_POLL_MS = 1_000;
 
 export const createImportTransfer = (deps: VmsDeps) => ({
-  /** Throws `NOT_FOUND` unless a job is importing the VM, or `NODE_UNREACHABLE`. */
-  importStatus: async (name: string, signal: AbortSignal): Promise<VmImportStatus> => {
+  /** Returns null unless a job is importing the VM. Throws `NODE_UNREACHABLE`. */
+  importStatus: async (name: string, signal: AbortSignal): Promise<VmImportStatus | null> => {
     const record = (await deps.store.get(name, signal))?.value;
     const job = record?.task?.kind === 'vm.import' ? await getPendingJob(deps, record, signal) : null;
-    if (record === undefined || !isJobActive(job) || job.isUndoing)
-      throw new AppError('NOT_FOUND', {
-        message: `VM ${name} is not being imported`,
-        hint: 'Run "quorate job list" to see the result of an import that has ended.',
-      });
+    if (record === undefined || !isJobActive(job) || job.isUndoing) return null;
     const { node } = record;
     const position = await deps.links.call({ node, call: vmImportCalls.position }, { jobId: job.id }, { signal });
     const waiting = job.waitsFor === null ? null : { message: `waiting for ${job.waitsFor}`, percent: null };

@@ -3,9 +3,9 @@
 
 import {
   ImportVmInputSchema,
+  OptionalImportStatusSchema,
   PlanVmImportInputSchema,
   VmImportPlanSchema,
-  VmImportStatusSchema,
 } from '@quorate/core/api/vm-import';
 import { NamedVmSchema, VmChangeSchema, VmTaskSchema } from '@quorate/core/api/vms';
 import { CompressedStartSchema, DecompressedStartSchema } from '@quorate/core/vms/vm-import-calls';
@@ -62,11 +62,11 @@ export const importProcedures = {
         ...rest,
         method: 'GET',
         path: '/v1/vm-imports/{name}',
-        summary: 'Show which data the running import of a VM needs next',
+        summary: 'Show which data the running import of a VM needs next, or null',
       },
     })
     .input(NamedVmSchema.strict())
-    .output(VmImportStatusSchema)
+    .output(OptionalImportStatusSchema)
     .query(({ ctx, input, signal }) => ctx.services.vms.importStatus(input.name, signal ?? ctx.closing)),
   confirmImport: operatorProcedure
     .meta({
