@@ -6,6 +6,7 @@ import { open, readdir, readFile, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { ignoreMissing } from '@quorate/kit/atomic-file';
+import { freeBuffer } from '@quorate/kit/blocks';
 import {
   encodeWalRecord,
   readVarintFields,
@@ -97,15 +98,17 @@ type SkimmedFile = {
 
 const skimFile = async (file: string): Promise<SkimmedFile> => {
   const records: SkimmedFile['records'][number][] = [];
+  const buffer = Buffer.allocUnsafe(READ_CHUNK_BYTES);
   const handle = await open(file);
   try {
     for (let rest: Buffer = Buffer.alloc(0); ; ) {
-      const { bytesRead, buffer } = await handle.read(Buffer.allocUnsafe(READ_CHUNK_BYTES), 0, READ_CHUNK_BYTES);
+      const { bytesRead } = await handle.read(buffer, 0, READ_CHUNK_BYTES);
       const bytes = Buffer.concat([rest, buffer.subarray(0, bytesRead)]);
       const { offset, end } = skimRecords(bytes, (type, data) =>
         records.push({ type, numbers: readVarintFields(data) }),
       );
-      rest = bytes.subarray(offset);
+      rest = Buffer.from(bytes.subarray(offset));
+      freeBuffer(bytes);
       if (end !== 'more' || bytesRead === 0)
         return {
           records,

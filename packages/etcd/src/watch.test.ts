@@ -94,18 +94,19 @@ describe('resuming a watch after a lost connection', () => {
 });
 
 describe('watch batches', () => {
-  it('combines a fragmented response into one batch', async () => {
-    const test = createScriptedWatch({ responses: [created(9), fragment(events(12, 10, 11)), events(12, 11, 12)] });
-    expect(await run(test, 10n)).toEqual([[10, 11, 11, 12]]);
+  it('delivers the revisions of a fragmented response as soon as they are complete', async () => {
+    const fragments = [events(12, 10, 11), events(12, 11)].map(fragment);
+    const test = createScriptedWatch({ responses: [created(9), ...fragments, events(12, 11, 12)] });
+    expect(await run(test, 10n)).toEqual([[10], [11, 11, 11, 12]]);
   });
 
-  it('discards an incomplete fragmented response', async () => {
+  it('discards the incomplete revision of an interrupted response', async () => {
     const test = createScriptedWatch(
       { responses: [created(9), fragment(events(12, 10, 11))] },
-      { responses: [created(12), events(12, 10, 11, 12)] },
+      { responses: [created(12), events(12, 11, 11, 12)] },
     );
-    expect(await run(test, 10n)).toEqual([[10, 11, 12]]);
-    expect(test.startRevisions).toEqual([10n, 10n]);
+    expect(await run(test, 10n)).toEqual([[10], [11, 11, 12]]);
+    expect(test.startRevisions).toEqual([10n, 11n]);
   });
 
   it('skips events that were already delivered', async () => {

@@ -60,7 +60,7 @@ async function* watchOnce(
   );
   // Canceling the stream fails the loop below, and the caller then opens a new stream.
   const createTimer = setTimeout(stream.cancel, CREATE_TIMEOUT_MS);
-  let fragments: readonly WatchEvent[] = [];
+  let incomplete: readonly WatchEvent[] = [];
   try {
     stream.send({
       requestUnion: {
@@ -80,15 +80,18 @@ async function* watchOnce(
         cursor.next ??= response.revision + 1n;
         continue;
       }
-      fragments = fragments.length === 0 ? response.events : [...fragments, ...response.events];
-      // More fragments follow. If the connection breaks first, the next stream delivers all of these events again.
-      if (response.fragment) continue;
-      const { revision } = response;
-      const lastEventRevision = fragments.at(-1)?.kv.modRevision;
-      const events = filterUndelivered(fragments, cursor);
-      fragments = [];
+      const received = incomplete.length === 0 ? response.events : [...incomplete, ...response.events];
+      // A fragmented response can have gigabytes, so only its last revision waits for the next fragment. If the
+      // connection breaks first, the next stream delivers that revision again.
+      const lastRevision = received.at(-1)?.kv.modRevision;
+      const end = response.fragment ? received.findIndex(({ kv }) => kv.modRevision === lastRevision) : received.length;
+      incomplete = received.slice(end);
+      const completeRevision = received[end - 1]?.kv.modRevision;
+      const revision = response.fragment ? completeRevision : response.revision;
+      if (revision === undefined) continue;
+      const events = filterUndelivered(received.slice(0, end), cursor);
       // A response without events is a progress notification: no events up to this revision are outstanding.
-      advance(cursor, lastEventRevision ?? revision);
+      advance(cursor, completeRevision ?? revision);
       if (events.length > 0) yield { revision, events };
     }
   } finally {
