@@ -1,5 +1,6 @@
 /** Lists all benchmarks in the order in which `npm run bench` runs them. */
 
+import { backupMemoryBenchmark } from './backup-memory';
 import { backupBenchmark } from './backups';
 import type { Benchmark } from './benchmark';
 import { callsBenchmark } from './calls';
@@ -54,6 +55,7 @@ export const BENCHMARKS: readonly Benchmark[] = [
   virtualIpBenchmark,
   leaderCheckBenchmark,
   backupBenchmark,
+  backupMemoryBenchmark,
   compareBenchmark,
   snapshotsBenchmark,
   openBackupBenchmark,

@@ -5,7 +5,6 @@
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cluster } from '../harness/cluster';
-import { residentBytes } from '../harness/process-tree';
 import type { Replica } from '../harness/replica';
 import { withBenchCluster } from './bench-cluster';
 import { type BenchContext, type Benchmark, type ResultRow, rowWithLimit } from './benchmark';
@@ -17,11 +16,10 @@ import { type SteadyWrite, startSteadyWrites } from './steady-writes';
 import { restoreManually, saveWithEtcdctl } from './upstream-backup';
 
 const MEGABYTES = 256;
-const LIMITS = { snapshot: 1.1, writes: 1.5, verify: 1.5, openMs: 3_000, aboveIdleMib: 85 } as const;
+const LIMITS = { snapshot: 1.1, writes: 1.5, verify: 1.5, openMs: 3_000 } as const;
 /** How long each round writes without a backup, to measure the normal write latency. */
 const QUIET_MS = 4_000;
 const WRITES_PER_SECOND = 30;
-const MIB = 1_048_576;
 
 type Round = { readonly ours: Times; readonly upstream: Times; readonly writes: Writes };
 /** Write latencies in milliseconds: without a backup, during Quorate's backup, and during `etcdctl snapshot save`. */
@@ -35,8 +33,6 @@ export const backupBenchmark: Benchmark = {
       const replica = cluster.replica(1);
       const megabytes = Math.ceil(MEGABYTES * (context.share ?? 1));
       await fillDatabase(cluster.replica(0), megabytes);
-      const creator = watchMemory(replica);
-      const receivers = cluster.replicas.filter((other) => other !== replica).map(watchMemory);
       const rounds: Round[] = [];
       for (let roundNumber = 1; roundNumber <= context.rounds; roundNumber += 1) {
         const round = await measureRound(context, cluster, replica);
@@ -53,8 +49,6 @@ export const backupBenchmark: Benchmark = {
           limit: LIMITS.openMs,
           format: formatMs,
         }),
-        memoryRow('creates, verifies and sends the backups', creator.stop()),
-        memoryRow('receives and verifies their copies', Math.max(...receivers.map(({ stop }) => stop()))),
       ];
     }),
 };
@@ -93,28 +87,6 @@ const openSnapshot = async (cluster: Cluster, replica: Replica): Promise<number>
   await getJson(cluster, replica, `/v1/backups/${name}/records/kinds`);
   return performance.now() - startedAt;
 };
-
-const readRssBytes = (replica: Replica): number => residentBytes(replica.pid() ?? -1) ?? Number.NaN;
-/** `stop` returns the largest growth of the daemon's resident memory, in bytes. */
-const watchMemory = (replica: Replica) => {
-  const idle = readRssBytes(replica);
-  let peak = idle;
-  const timer = setInterval(() => {
-    peak = Math.max(peak, readRssBytes(replica));
-  }, 250);
-  return {
-    stop: (): number => {
-      clearInterval(timer);
-      return peak - idle;
-    },
-  };
-};
-
-const memoryRow = (role: string, bytes: number): ResultRow =>
-  rowWithLimit(`Additional memory of a daemon that ${role}`, bytes / MIB, {
-    limit: LIMITS.aboveIdleMib,
-    format: (size) => `${size.toFixed(0)} MiB`,
-  });
 
 const compareWithUpstream = (rounds: readonly Round[], megabytes: number): readonly ResultRow[] => {
   const medianOf = (pick: (round: Round) => number): number => median(rounds.map(pick));
