@@ -41,6 +41,7 @@ const connect = async (
     uploadImport: async ({ body }) => {
       await buffer(body);
       position = { state: 'received' };
+      return position;
     },
     ...overrides,
   };
@@ -145,6 +146,7 @@ describe('quorate vm import', () => {
         await buffer(body);
         position = after;
         interrupt.abort();
+        return position;
       };
       const importStatus = async () => toStatus(position);
       const { quorate, cancel } = await connect({ importStatus, uploadImport }, [

@@ -12,6 +12,7 @@ import { setImmediate } from 'node:timers/promises';
 /** A source is paused while this much of its data waits for the consumer. */
 const BLOCK_BYTES = 2 ** 19;
 const RECEIVE_BUFFER_BYTES = 2 ** 16;
+const DISPOSABLE = Symbol('disposable');
 
 /**
  * Frees a buffer that nothing else uses, after which the buffer and all its views are empty. A buffer that is only a
@@ -21,6 +22,10 @@ const RECEIVE_BUFFER_BYTES = 2 ** 16;
 export const freeBuffer = ({ buffer, length }: Uint8Array): void => {
   if (length > 0 && length === buffer.byteLength && buffer instanceof ArrayBuffer) buffer.transfer?.(0);
 };
+
+/** Marks a buffer that its creator no longer uses, so that a stream of `wire.ts` frees it after sending it. */
+export const markDisposable = (buffer: Buffer): Buffer => Object.assign(buffer, { [DISPOSABLE]: true });
+export const isDisposable = (buffer: Buffer): boolean => DISPOSABLE in buffer;
 
 /** Returns a copy that `freeBuffer` can free. */
 export const copyBuffer = (data: Uint8Array): Buffer => {

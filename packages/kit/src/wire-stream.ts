@@ -5,6 +5,7 @@
  */
 import { Duplex } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
+import { freeBuffer, isDisposable } from './blocks';
 import type { FrameType } from './wire-frames';
 
 /** The flow control window: the maximum number of bytes that can be in transit or unread. */
@@ -12,6 +13,7 @@ const WINDOW_BYTES = 2 ** 20;
 const MAX_CHUNK_BYTES = 2 ** 18;
 
 type WireStreamOptions = {
+  /** Must copy `body`. */
   readonly send: (type: FrameType, body?: Buffer) => void;
   /** Called once, when the local side of the stream is destroyed. */
   readonly onClosed: (error: Error | null) => void;
@@ -41,8 +43,12 @@ export const createWireStream = ({ send, onClosed }: WireStreamOptions) => {
     done(rest.length > 0 ? peerClosedError() : undefined);
   };
   const stream = new Duplex({
-    write: (rest: Buffer, _encoding, done) => {
-      pendingWrite = { rest, done };
+    write: (chunk: Buffer, _encoding, onWritten) => {
+      const done = (error?: Error): void => {
+        if (isDisposable(chunk)) freeBuffer(chunk);
+        onWritten(error);
+      };
+      pendingWrite = { rest: chunk, done };
       flush();
     },
     final: (done) => {

@@ -1,7 +1,9 @@
-import { duplexPair } from 'node:stream';
+import { Duplex, duplexPair, PassThrough, Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { createLatch } from './abort';
+import { markDisposable } from './blocks';
 import { openWire } from './wire';
 
 const { signal } = new AbortController();
@@ -42,4 +44,17 @@ it('gives up on a peer that stays silent', async () => {
   const { nodeSocket } = await silenceReplica();
   await vi.advanceTimersByTimeAsync(34_000);
   expect(nodeSocket.destroyed).toBe(true);
+});
+
+it('frees only the disposable buffers of a stream, and only after it has sent them', async () => {
+  const [nodeSocket, replicaSocket] = duplexPair();
+  // Each buffer is larger than the flow control window.
+  const chunks = [markDisposable(Buffer.alloc(2 ** 21, 1)), Buffer.alloc(2 ** 21, 2)];
+  const expected = Buffer.concat(chunks);
+  const serve = async () => Duplex.from({ readable: Readable.from(chunks), writable: new PassThrough() });
+  openWire(nodeSocket, { isInitiator: true, serve, toConnectionError });
+  const replica = openWire(replicaSocket, { isInitiator: false, serve, toConnectionError });
+  const received = await buffer((await replica.request({ name: 'read', input: {} }, { signal })) as Duplex);
+  expect(received.equals(expected)).toBe(true);
+  expect(chunks.map(({ length }) => length)).toEqual([0, 2 ** 21]);
 });

@@ -2,11 +2,12 @@
  * Implements both ends of a channel between two nodes. A channel uses the same multiplexing protocol as the link to a
  * replica, over TLS with a pre-shared key or, as a fallback, over streams that the replica joins. See DESIGN.md.
  */
-import { connect as connectTcp, type Server } from 'node:net';
+import type { Server } from 'node:net';
 import { Duplex, duplexPair } from 'node:stream';
-import { connect as connectTls, createServer } from 'node:tls';
+import { connect as connectTls, createServer, type TLSSocket } from 'node:tls';
 import { AppError } from '@quorate/core/errors/app-error';
 import { channelCalls, channelStreams, type TransferAddress } from '@quorate/core/nodes/channel-calls';
+import { receiveCopies } from '@quorate/kit/blocks';
 import { type HandlerContext, openWire, type Wire, type WireRequest } from '@quorate/kit/wire';
 import type { AgentContext } from '../context';
 import { CONNECT_TIMEOUT_MS, listenOnTransferPort, type TransferPorts, waitForPeer } from './transfer-ports';
@@ -60,15 +61,16 @@ export const createChannelService = (
 };
 
 const connectWithKey = async (address: TransferAddress, key: string, signal: AbortSignal): Promise<Duplex> => {
-  const socket = connectTls({
+  const endpoint = { ...address, onread: receiveCopies((chunk) => socket.push(chunk)) };
+  const socket: TLSSocket = connectTls({
     ...TLS_OPTIONS,
-    socket: connectTcp({ ...address, noDelay: true }),
+    ...endpoint,
     pskCallback: () => ({ identity: 'quorate', psk: Buffer.from(key, 'hex') }),
     // Node.js calls this function only if the server has ignored the key and presented a trusted certificate.
     checkServerIdentity: () => new Error('the server did not use the pre-shared key'),
   });
   await waitForPeer(socket, { address, event: 'secureConnect' }, signal);
-  return socket;
+  return socket.setNoDelay();
 };
 
 const toConnectionError = (cause?: unknown): AppError =>

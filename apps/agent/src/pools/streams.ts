@@ -11,6 +11,7 @@ import { toTransferProgress } from '@quorate/core/nodes/transfer-progress';
 import { volumeCalls, volumeStreams } from '@quorate/core/storage/pool-calls';
 import { formatBytes } from '@quorate/core/text/format';
 import type { PoolLocation, Volume } from '@quorate/core/vms/vm';
+import { markDisposable, readBlocks } from '@quorate/kit/blocks';
 import { chmod, type FileHandle, open } from '@quorate/kit/isolated-fs';
 import { findStandaloneQcow2Problem, validateDiskHeader } from '@quorate/qemu/disk-header';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
@@ -26,7 +27,7 @@ type StreamsDeps = {
 /** `sha256` is the expected checksum. By default, the digest that follows the data is used. */
 type WriteInput = z.output<typeof volumeStreams.write.input> & { readonly sha256?: string | undefined };
 
-const CHUNK_BYTES = 256 * 1024;
+const CHUNK_BYTES = 512 * 1024;
 const PROGRESS_INTERVAL_MS = 500;
 const DIGEST_BYTES = 32;
 
@@ -50,11 +51,13 @@ export const registerVolumeStreams = (
 ): void => {
   handle(volumeCalls.pull, async (request, { signal, progress }) => {
     const { channelId, sizeBytes: totalBytes } = request;
+    let source: Duplex | undefined;
     const receive = async function* (): AsyncGenerator<Buffer> {
       const startedAtMs = clock.monotonic();
       let reportedAtMs = startedAtMs;
       let receivedBytes = 0;
-      for await (const chunk of await channels.connect(channelId, signal)) {
+      source = await channels.connect(channelId, signal);
+      for await (const chunk of readBlocks(source)) {
         yield chunk;
         receivedBytes = Math.min(totalBytes, receivedBytes + chunk.length);
         const dueAtMs = startedAtMs + (1_000 * receivedBytes) / (request.bytesPerSecond || Number.POSITIVE_INFINITY);
@@ -66,7 +69,7 @@ export const registerVolumeStreams = (
         progress(toTransferProgress(request.as === 'image' ? 'copying an image' : 'copying a disk', state));
       }
     };
-    await writeVolume(deps, { ...request, content: receive() }, signal);
+    await writeVolume(deps, { ...request, content: receive() }, signal).finally(() => source?.destroy());
     return {};
   });
   serve(volumeStreams.read, async ({ volume, sizeBytes }, signal) => {
@@ -121,7 +124,7 @@ const withDigest = async function* (content: AsyncIterable<Buffer>): AsyncGenera
   const hash = createHash('sha256');
   for await (const chunk of content) {
     hash.update(chunk);
-    yield chunk;
+    yield markDisposable(chunk);
   }
   yield hash.digest();
 };

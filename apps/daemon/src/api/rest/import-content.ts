@@ -32,10 +32,9 @@ export const addImportContentRoutes = (scope: FastifyInstance, deps: FileRouteDe
             message: `job ${range.jobId} is not running this import`,
             hint: 'Run "quorate job list" to see the result of an import that has ended.',
           });
-        const { name, node } = status;
         return async (body) => {
-          await services.vms.uploadImport({ node, range, body }, call.signal);
-          return reply.send(await services[router].importStatus(name, call.signal));
+          const position = await services.vms.uploadImport({ node: status.node, range, body }, call.signal);
+          return reply.send({ ...status, position });
         };
       }),
     );

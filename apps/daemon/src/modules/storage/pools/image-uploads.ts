@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { REDUNDANT_CONDITION } from '@quorate/core/api/images';
 import type { VmImportStatus } from '@quorate/core/api/vm-import';
 import { isPublicImage } from '@quorate/core/catalog/public-images';
+import { isJobSettled } from '@quorate/core/jobs/phase';
 import { isInService, type NodeInfo } from '@quorate/core/nodes/node';
 import type { Condition } from '@quorate/core/resources/metadata';
 import { LOCAL_POOL } from '@quorate/core/storage/pool-types';
@@ -13,6 +14,7 @@ import { vmImportCalls } from '@quorate/core/vms/vm-import-calls';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { runLoop } from '@quorate/kit/loop';
 import { requirePoolShare } from '../../resources/admission/pool-shares';
+import { findOrNull } from '../../resources/admission/route-rules';
 import type { ImageRecord } from '../../resources/definitions/pool';
 import { buildVmJob } from '../../resources/vm-job';
 import { findPool, type PoolsDeps } from './deps';
@@ -53,13 +55,15 @@ export const getUploadStatus = async (
 ): Promise<VmImportStatus | null> => {
   const record = (await deps.store.images.get(name, signal))?.value;
   const { jobId = '', upload } = record?.phase === 'importing' ? record : {};
-  if (upload === undefined || (await deps.queue.jobFactory.isFinished(jobId, signal))) return null;
+  if (upload === undefined) return null;
+  const job = await findOrNull(deps.queue.jobs.show(jobId, signal));
+  if (job === null || isJobSettled(job.phase)) return null;
   const { node = '', resumeKey = null } = upload;
   const position =
     node === ''
       ? { state: 'waiting' as const }
       : await deps.links.call({ node, call: vmImportCalls.position }, { jobId }, { signal });
-  const { progress, waitsFor } = await deps.queue.jobs.show(jobId, signal);
+  const { progress, waitsFor } = job;
   const waiting = waitsFor === null ? null : { message: `waiting for ${waitsFor}`, percent: null };
   return { name, node, jobId, resumeKey, position, progress: progress ?? waiting };
 };

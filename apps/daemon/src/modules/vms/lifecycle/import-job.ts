@@ -60,8 +60,8 @@ export const createImportTransfer = (deps: VmsDeps) => ({
     const resumeKey = PayloadSchema.shape.resumeKey.parse(job.payload['resumeKey']);
     return { name, node, jobId: job.id, resumeKey, position, progress: job.progress ?? waiting };
   },
-  /** Resolves when the node has taken the body. Throws `CONFLICT` or `NODE_UNREACHABLE`. */
-  uploadImport: async ({ node, range, body }: Upload, signal: AbortSignal): Promise<void> => {
+  /** Resolves to the node's next position when the node has taken the body. Throws `CONFLICT` or `NODE_UNREACHABLE`. */
+  uploadImport: async ({ node, range, body }: Upload, signal: AbortSignal) => {
     const stream = await deps.links.open({ node, stream: vmImportUploadStream }, range, signal);
     const reading = new AbortController();
     const relay = async (): Promise<void> => {
@@ -77,6 +77,7 @@ export const createImportTransfer = (deps: VmsDeps) => ({
       reading.abort();
       stream.destroy();
     }
+    return deps.links.call({ node, call: vmImportCalls.position }, { jobId: range.jobId }, { signal });
   },
   /** Throws `IMPORT_SOURCE_INVALID`, `IMAGE_INVALID`, `UNSUPPORTED` for a missing tool, or `NODE_UNREACHABLE`. */
   decompressImport: async (input: z.infer<typeof CompressedStartSchema>, signal: AbortSignal) => {
