@@ -3,7 +3,7 @@
  * who have no limit on their request rate. An administrator therefore fills each budget, and a developer exceeds it.
  */
 
-import { createHash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { EnqueuedJobsSchema } from '@quorate/core/api/jobs';
 import { MAX_LABELS } from '@quorate/core/resources/metadata';
 import { expect } from 'vitest';
@@ -83,13 +83,6 @@ export const toGroupSpec = (group: number) => {
 
 const toBalancerSpec = (index: number) => ({ network: toNetworkName(index), port: 80, selector: 'app=none' });
 
-/** An upload counts with its announced size before any content arrives. */
-export const toUpload = (index: number) => ({
-  name: `upload-${index}.image`,
-  sha256: createHash('sha256').update(String(index)).digest('hex'),
-  sizeBytes: 100 * 2 ** 20,
-});
-
 /** The kinds whose number has a budget, with the prefix of their names. */
 const KINDS = {
   networks: { prefix: 'network', toSpec: () => ({}) },
@@ -166,11 +159,9 @@ export const fillNetworkState = async (noisy: NoisyProject): Promise<void> => {
   await expectExceeded('networkEntries', update({ selector: 'app=other' }));
 };
 
-/** Uses up the budgets on uploads, backup policies and API tokens. */
+/** Uses up the budgets on backup policies and API tokens. */
 export const fillOtherRecords = async (noisy: NoisyProject): Promise<void> => {
-  const { admin, developer, expectExceeded } = noisy;
-  for (const index of range(LIMITS.resourcesPerKind)) await mutate(admin, 'files.upload', toUpload(index));
-  await expectExceeded('resourcesPerKind', send(developer(), 'files.upload', toUpload(LIMITS.resourcesPerKind)));
+  const { developer } = noisy;
   await fillKind(noisy, 'backupPolicies');
   const toToken = (index: number) => ({ name: `token ${index}`, role: 'member', projectRoles: { [NOISY]: 'viewer' } });
   const createToken = (index: number) => send(developer(), 'access.tokens.create', toToken(index));

@@ -21,11 +21,10 @@ import {
   repeatUntilRejected,
   send,
 } from './noisy-client';
-import { RUNNING_VMS, toGroupSpec, toUpload, toVmName } from './noisy-records';
+import { RUNNING_VMS, toGroupSpec, toVmName } from './noisy-records';
 
 type HeldRequest = Pick<HttpRequest, 'method' | 'path' | 'headers'> & {
   /** Sent instead of a complete body, so that the request stays open. */
-  readonly firstChunk?: string;
   readonly body?: string;
 };
 
@@ -63,7 +62,7 @@ const hold = (
   const open = (index: number) =>
     new Promise<Reply>((resolve, reject) => {
       const { replica, token } = developer(index);
-      const { method = 'GET', path, headers, firstChunk, body } = toRequest(index);
+      const { method = 'GET', path, headers, body } = toRequest(index);
       const allHeaders = { ...headers, authorization: `Bearer ${token}`, [PROJECT_HEADER]: NOISY };
       const held = request(`${replica.publicUrl}${path}`, { method, headers: allHeaders, agent: false });
       signal.addEventListener('abort', () => held.socket?.destroy());
@@ -74,14 +73,13 @@ const hold = (
         if (status < 400) response.on('error', reject).resume();
         else readText(response).then((text) => resolve({ status, text }), reject);
       });
-      if (firstChunk === undefined) held.end(body);
-      else held.write(firstChunk);
+      held.end(body);
     });
   return Promise.race(range(count).map(open));
 };
 
 /**
- * Uses up the budget on open requests of the first replica. Watches, consoles and uploads stay open until `signal`
+ * Uses up the budget on open requests of the first replica. Watches and consoles stay open until `signal`
  * aborts. The long polls for the job end earlier, because they would keep all further requests from the replica.
  */
 export const fillOpenRequests = async (noisy: NoisyProject, jobId: string, signal: AbortSignal): Promise<void> => {
@@ -90,11 +88,6 @@ export const fillOpenRequests = async (noisy: NoisyProject, jobId: string, signa
     path: `/v1/vms/${toVmName(index % RUNNING_VMS)}/console/socket?kind=serial`,
     headers: WEBSOCKET_HEADERS,
   }));
-  const uploads = hold(noisy, { count: 8, signal }, (index) => {
-    const { name, sha256, sizeBytes } = toUpload(index);
-    const headers = { 'content-type': 'application/octet-stream', 'content-length': String(sizeBytes) };
-    return { method: 'PUT', path: `/v1/files/${name}/content?sha256=${sha256}`, headers, firstChunk: 'x' };
-  });
   const polls = new AbortController();
   setMaxListeners(0, polls.signal);
   const calls = hold(noisy, { count: LIMITS.openRequests, signal: polls.signal }, () => ({
@@ -103,9 +96,7 @@ export const fillOpenRequests = async (noisy: NoisyProject, jobId: string, signa
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ ids: [jobId], wait: 60 }),
   }));
-  await noisy
-    .expectExceeded('openRequests', Promise.race([watches, consoles, uploads, calls]))
-    .finally(() => polls.abort());
+  await noisy.expectExceeded('openRequests', Promise.race([watches, consoles, calls])).finally(() => polls.abort());
   const { replica, token } = noisy.developer();
   await waitFor(async () => (await replica.call({ path: '/v1/projects', token })).status === 200, {
     timeoutMs: 30_000,

@@ -161,7 +161,6 @@ contain only the caller's projects. A cluster viewer or operator who has that pr
 not allow the following:
 
 - Importing an image from a URL or from a cluster file. Developers upload an image, or save a VM as an image.
-- Accessing a file, except for the upload of an image (\`IMAGE.image\`).
 - Creating or changing public images and bridge networks, and choosing the DNS servers of a network.
 - Choosing a MAC address, turning off anti-spoofing, or choosing or allowing an address outside the range of a bridge network. Anti-spoofing is
   turned on for every NIC that a developer adds.

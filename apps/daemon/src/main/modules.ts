@@ -22,7 +22,6 @@ import { startNetworksModule } from '../modules/networks/module';
 import { startNodesModule } from '../modules/nodes/module';
 import { startProjectsModule } from '../modules/projects/module';
 import { createProjectFinder } from '../modules/projects/request-budgets';
-import { readBudgetedProject } from '../modules/resources/admission/record-budgets';
 import { imagesUsingFile } from '../modules/resources/definitions/pool';
 import { startSiteRecoveryModule } from '../modules/site-recovery/module';
 import { type StoragePort, startStorageModule } from '../modules/storage/module';
@@ -94,7 +93,6 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
   const data = openDataModule(context, {
     isRestoring: backup.restore.isInProgress,
     findImagesUsing: (file, callSignal) => imagesUsingFile(context.resources, file, callSignal),
-    readProject: (name, callSignal) => readBudgetedProject(context.resources, name, callSignal),
   });
   return { cluster, backup, data };
 };

@@ -28,7 +28,6 @@ import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
 import {
   type Call,
-  createImageContent,
   createMemberToken,
   createRouteClient,
   PROJECT_KINDS,
@@ -67,7 +66,7 @@ let zebra: Seeded;
 let byDefault: Seeded;
 let viewer: string;
 const { expectJobSucceeds, mutate, query, waitForReadyNodes } = createApiHelpers(() => replica);
-const { operations, open, call, putFile } = createRouteClient(ADDRESS);
+const { operations, open, call } = createRouteClient(ADDRESS);
 const projectRoutes = operations
   .filter(({ projectRole }) => projectRole !== null)
   .map((operation) => ({ ...operation, schema: getInputSchema({ inputs: [operation.input] }) }));
@@ -86,7 +85,7 @@ const referTo = (
   if (/\.(id|ids|jobId)$/.test(field)) return id;
   if (/^projects\.|\.project$/.test(field)) return project;
   const image = isLocal ? name : `${name}@${project}`;
-  if (/^files\.|\.file$/.test(field)) return `${image}.image`;
+  if (/\.file$/.test(field)) return `${image}.image`;
   return isLocal || /(images\.\w+\.(metadata\.)?name|\.image|iso)$/i.test(field) ? image : `${name}.${project}`;
 };
 
@@ -319,7 +318,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
         ['images.create', toCreateInput('b', { vm: name, isPublic: true })],
         ['images.delete', { name: 'tiny@default' }],
         ['images.update', { name, spec: { isPublic: true } }],
-        ['files.delete', { name: 'cluster.iso' }],
+        ['images.create', toCreateInput('b', { file: 'b@shop.image' })],
         ['networks.create', toCreateInput('b', { type: 'bridge', bridge: 'br2' })],
         ['networks.create', toCreateInput('b', { dns: ['10.0.0.1'] })],
         ['networks.create', toCreateInput({ name: 'b', project }, { type: 'bridge', bridge: 'br2' })],
@@ -384,19 +383,6 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     );
   });
 
-  it("requires the content of an upload, so that a checksum does not give access to another project's image", async () => {
-    const { content, sha256, sizeBytes } = createImageContent('zebra');
-    const upload = await read('files.upload', { name: 'copy.image', sha256, sizeBytes });
-    expect(upload).toMatchObject({ offset: 0, file: { name: 'copy@shop.image', copies: 0 } });
-    const forged = await putFile(shop.token, 'copy.image', { sha256, content: Buffer.alloc(sizeBytes) });
-    expect(forged.text).toContain('FILE_CORRUPT');
-    const add = asDeveloper('images.create', toCreateInput('copy', { file: 'copy.image', format: 'raw' }));
-    await check(add, ['CONFLICT']);
-    expect(await putFile(shop.token, 'copy.image', { sha256, content })).toMatchObject({ status: 201 });
-    await check(add, ['OK']);
-    expect(await putFile(shop.token, `${SECRET}@zebra.image`, { sha256, content })).toMatchObject({ status: 403 });
-  });
-
   it('denies the downloads, consoles and tunnels that are not procedures', async () => {
     const getCode = async (path: string) => {
       const response = await fetch(`http://${ADDRESS}:8080${path}`, {
@@ -409,7 +395,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
       // The last check, after the ticket was accepted, rejects this request because it is not a WebSocket upgrade.
       expect(await getCode(`/v1/vms/mine/${socket}`)).toBe('INVALID_INPUT');
     }
-    for (const file of ['copy.image', `${SECRET}@zebra.image`])
+    for (const file of ['mine@shop.image', `${SECRET}@zebra.image`])
       expect(await getCode(`/v1/files/${file}/content`)).toBe('FORBIDDEN');
     expect(await getCode(`/v1/vm-backups/${zebra.id}/content?path=/disk0p1`)).toBe('NOT_FOUND');
     expect(await getCode(AUDIT_EXPORT_PATH)).toBe('FORBIDDEN');
@@ -503,9 +489,6 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
     const readLists = (token: string) =>
       Promise.all(['jobs.list', 'events.list', 'events.watch'].map((procedure) => call({ token, procedure })));
     for (const { text } of await readLists(previous)) expect(text).toContain(name);
-    await putFile(previous, 'left.image', createImageContent('left'));
-    await expect(mutate('projects.delete', { name: 'reused' })).rejects.toThrow('uploaded files (left@reused.image)');
-    await mutate('files.delete', { name: 'left@reused.image' });
     await mutate('projects.delete', { name: 'reused' });
 
     await mutate('projects.create', toCreateInput('reused'));

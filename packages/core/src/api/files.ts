@@ -51,10 +51,7 @@ export const ListFilesOutputSchema = z.object({
 export type ListFilesOutput = z.infer<typeof ListFilesOutputSchema>;
 
 export const NamedFileSchema = z.object({ name: FileNameSchema });
-/**
- * `content` is the download path. It works on any replica, without credentials, for 15 minutes. It is empty for a caller
- * who has only project roles.
- */
+/** `content` is the download path. It works on any replica, without credentials, for 15 minutes. */
 export const GetFileOutputSchema = z.object({ file: StoredFileSchema, content: z.string() });
 export type GetFileOutput = z.infer<typeof GetFileOutputSchema>;
 

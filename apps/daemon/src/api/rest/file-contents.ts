@@ -22,23 +22,10 @@ import {
 
 export const FILE_CONTENT_PATH = '/v1/files/{name}/content';
 
-/** An upload counts as this many more requests, because it writes to etcd and makes every replica check its files. */
-const UPLOAD_COST = 20;
-
-/**
- * Counts a transfer toward the budgets until its response ends. The holder of a ticket may be a member who has left out
- * the credentials, so that transfer counts for the file's project.
- *
- * @throws AppError `RATE_LIMITED`.
- */
-const admitTransfer = ({ actor, services }: ApiContext, reply: FastifyReply, project: string | undefined) => {
+/** Counts a transfer toward the caller's budgets until its response ends. Throws `RATE_LIMITED`. */
+const admitTransfer = ({ actor, services }: ApiContext, reply: FastifyReply): void => {
   const admission = services?.budgets.enter(actor, 'transfers');
-  try {
-    if (project !== undefined) admission?.enterProject(project);
-  } finally {
-    onResponseClosed(reply, () => admission?.leave());
-  }
-  return admission;
+  onResponseClosed(reply, () => admission?.leave());
 };
 
 /**
@@ -51,14 +38,12 @@ export const addFileContentRoutes = (scope: FastifyInstance, deps: FileRouteDeps
       ticket === undefined
         ? ((await callTicketProcedure({ ctx, path: 'files.get', input: { name } }, reply)) as GetFileOutput)
         : null;
-    if (issued?.content === '')
-      throw new AppError('FORBIDDEN', { message: 'downloading a file requires the viewer role in the cluster' });
     const download = {
-      name: issued?.file.name ?? name,
+      name,
       sha256: issued?.file.sha256 ?? sha256,
       ticket: ticket ?? parseTicket(issued?.content ?? ''),
     };
-    admitTransfer(ctx, reply, undefined);
+    admitTransfer(ctx, reply);
     return sendDownload(reply, name, (range) => files.open(download, range, requestSignal(reply)));
   });
   // The files service enforces the size limit.
@@ -72,17 +57,17 @@ export const addFileContentRoutes = (scope: FastifyInstance, deps: FileRouteDeps
           ? ((await callTicketProcedure({ ctx, path: 'files.upload', input }, reply)) as FileUpload)
           : null;
       const access = {
-        name: issued?.file.name ?? name,
+        name,
         sha256,
         ticket: presentedTicket ?? parseTicket(issued?.content ?? ''),
       };
+      admitTransfer(ctx, reply);
       return async (body) => {
         // Keep the connection open if the service stops reading early, so that the client receives the error.
         const reading = new AbortController();
         const content = readBlocks(body, reading.signal);
-        const admit = (project: string | undefined) => admitTransfer(ctx, reply, project)?.addCost(UPLOAD_COST);
         const file = await files
-          .receive(access, { offset, content, admit }, requestSignal(reply))
+          .receive(access, { offset, content }, requestSignal(reply))
           .finally(() => reading.abort());
         return reply.code(file.isSafe ? 201 : 202).send(file);
       };

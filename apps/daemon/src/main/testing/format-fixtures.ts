@@ -45,6 +45,8 @@ const ACCEPTED_CHANGES: readonly string[] = [
   ].map((kind) => `etcd/${kind}: was removed`),
   ...['host.network', 'host.replace', 'host.storage'].map((kind) => `${kind}: was removed`),
   'etcd/hosts/storage.job: was removed',
+  // Files no longer belong to projects, so only a cluster role gives access to one.
+  ...['names.project', 'names.needsContent', 'deleted.project'].map((path) => `etcd/files/${path}: was removed`),
   // An incident is no longer one health check, and has a new kind of record.
   'etcd/alerts/incidents: was removed',
   // Retired budgets are ignored, and the defaults of the budgets that replace them apply.

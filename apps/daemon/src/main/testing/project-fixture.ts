@@ -4,6 +4,8 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
+import { FileUploadSchema } from '@quorate/core/api/files';
+import { imageFileName } from '@quorate/core/api/images';
 import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import { PROJECT_HEADER, toFullName } from '@quorate/core/resources/names';
 import { toBytes } from '@quorate/core/resources/size';
@@ -34,7 +36,7 @@ export const SMALL_VM = { memory: '16MiB', powerState: 'stopped', image: 'tiny' 
 export const PROJECT_KINDS = Object.values(RESOURCE_KINDS).filter(({ scope }) => scope === 'project');
 
 /** Returns the content and the checksum of a raw disk image that is unique for `seed`. */
-export const createImageContent = (seed: string) => {
+const createImageContent = (seed: string) => {
   const content = Buffer.alloc(2 ** 16, seed);
   return { content, sizeBytes: content.length, sha256: createHash('sha256').update(content).digest('hex') };
 };
@@ -86,16 +88,7 @@ export const createRouteClient = (address: string) => {
     const code = isError ? /"code":"(\w+)"/.exec(text.slice(text.indexOf('"problem":') + 1))?.[1] : 'OK';
     return { code: code ?? text, text: text.replaceAll(/"(requestId|instance)":"[^"]*"|^(: .*|id: .*)?\n/gm, '') };
   };
-  /** Sends the content of a file in one request, and returns the status code. */
-  const putFile = async (token: string, name: string, { content, sha256 }: { content: Buffer; sha256: string }) => {
-    const response = await fetch(`http://${address}:8080/v1/files/${name}/content?sha256=${sha256}`, {
-      method: 'PUT',
-      headers: { authorization: `Bearer ${token}`, 'content-type': 'application/octet-stream' },
-      body: new Uint8Array(content),
-    });
-    return { status: response.status, text: await response.text() };
-  };
-  return { operations, open, call, putFile };
+  return { operations, open, call };
 };
 
 /** Creates an API token with the role `member` and the given project roles, and returns its secret. */
@@ -114,7 +107,7 @@ export const seedBridge = (replica: LocalReplica) => {
 /** Creates one resource of each kind in a project, on the node `n1`. Returns a developer's token and the VM. */
 export const seedProject = async (replica: LocalReplica, project: string, name: string) => {
   const { getVm, mutate, runJob, expectJobSucceeds } = createApiHelpers(() => replica);
-  const { call, putFile } = createRouteClient(replica.address);
+  const { call } = createRouteClient(replica.address);
   // The access tests send thousands of requests with one token.
   const budgets = {
     requestsPerMinute: 1_000_000,
@@ -129,9 +122,12 @@ export const seedProject = async (replica: LocalReplica, project: string, name: 
     const { code, text } = await call({ token, procedure, input });
     expect(code, text).toBe('OK');
   };
-  const upload = await putFile(token, `${name}.image`, createImageContent(project));
-  expect(upload.status, upload.text).toBe(201);
-  const image = toCreateInput({ name, project }, { file: `${name}.image`, format: 'raw' });
+  const { content, ...declared } = createImageContent(project);
+  const file = imageFileName(toFullName(name, project, 'images'));
+  const ticket = FileUploadSchema.parse(await mutate('files.upload', { name: file, ...declared }));
+  const put = { method: 'PUT', headers: { 'content-type': 'application/octet-stream' }, body: new Uint8Array(content) };
+  expect((await fetch(`http://${replica.address}:8080${ticket.content}`, put)).status).toBe(201);
+  const image = toCreateInput({ name, project }, { file, format: 'raw' });
   const fullName = toFullName(name, project);
   const nics = [{ network: 'default', forwards: [{ hostPort: 23_000 + project.length, guestPort: 22 }] }];
   const [{ id, error }] = await Promise.all([

@@ -1,6 +1,5 @@
 /** Verifies that a project is empty before it is deleted. */
 
-import { imageFileName } from '@quorate/core/api/images';
 import { networkKind } from '@quorate/core/api/networks';
 import { getDeletedBackupsHint } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -15,10 +14,8 @@ import { createVmsStore } from '../resources/definitions/vm';
 import { getVmBackupIndex } from '../resources/definitions/vm-backup-index';
 import { formatNames } from '../storage/pools/deps';
 
-const FILES = keysForKind('files/names');
-
 /**
- * Checks that a project has no VM backups, no image uploads, no device grants, and no resources other than its default network.
+ * Checks that a project has no VM backups, no device grants, and no resources other than its default network.
  *
  * @returns Comparisons that fail if any of these was created after the check.
  * @throws AppError `IN_USE`, with the names of what the project contains.
@@ -29,9 +26,8 @@ export const requireEmpty = async (resources: Resources, project: string, signal
     store: resources.of(definition),
   }));
   const revision = (await createProjectsStore(resources).read(signal)).revision();
-  const [backups, files] = await Promise.all([
+  const [backups] = await Promise.all([
     getVmBackupIndex(resources).list(signal),
-    resources.etcd.range({ prefix: FILES.prefix, keysOnly: true }, { signal }),
     ...kinds.map(({ store }) => store.read(signal)),
   ]);
   const ownBackups = backups.filter((backup) => backup.project === project);
@@ -51,12 +47,6 @@ export const requireEmpty = async (resources: Resources, project: string, signal
       noun: 'deleted VM backups in their recovery period',
       names: ownBackups.filter(({ phase }) => phase === 'deleted').map(({ name }) => name),
     },
-    {
-      noun: 'uploaded files',
-      names: files.kvs
-        .map(({ key }) => key.slice(FILES.prefix.length))
-        .filter((name) => name.endsWith(imageFileName(`@${project}`))),
-    },
   ].filter(({ names }) => names.length > 0);
   const backupsHint = getDeletedBackupsHint(ownBackups.map(({ recoverableUntilMs }) => recoverableUntilMs ?? 0));
   if (contents.length > 0)
@@ -64,7 +54,7 @@ export const requireEmpty = async (resources: Resources, project: string, signal
       message: `project ${project} still contains ${contents.map(({ noun, names }) => `${noun} (${formatNames(names)})`).join(', ')}`,
       hint: `Delete these resources first. Only an empty project can be deleted.${ownBackups.length > 0 ? ` ${backupsHint}` : ''}`,
     });
-  const keys = [...kinds.map(({ kind }) => keysForResource(kind.plural)), keysForKind('compute/vm-backups'), FILES];
+  const keys = [...kinds.map(({ kind }) => keysForResource(kind.plural)), keysForKind('compute/vm-backups')];
   const created = keys.map(({ prefix }): Compare => ({ kind: 'none-created-after', prefix, revision }));
   return [...created, ...(await requireNoGrants(resources, project, signal))];
 };

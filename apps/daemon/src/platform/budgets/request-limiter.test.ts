@@ -41,17 +41,17 @@ describe('the request rate', () => {
   });
 
   it('names the budget, and admits a request after the delay in the error', () => {
-    const { time, open } = setUp({ shop: { requestsPerMinute: 120 } });
+    const { time, open, countAdmitted } = setUp({ shop: { requestsPerMinute: 120 } });
     const ada = member('ada', 'shop');
-    open(ada).admission?.addCost(33);
+    countAdmitted(ada);
     expect(open(ada).error).toMatchObject({
       code: 'RATE_LIMITED',
       hint: expect.stringContaining('quorate project set shop --budget requestsPerMinute=LIMIT'),
-      data: { budget: 'requestsPerMinute', limit: 60, retryAfterSeconds: 5 },
+      data: { budget: 'requestsPerMinute', limit: 60, retryAfterSeconds: 1 },
     });
-    time.nowMs = 4_000;
+    time.nowMs = 900;
     expect(open(ada).error).not.toBeNull();
-    time.nowMs = 5_000;
+    time.nowMs = 1_000;
     expect(open(ada).error).toBeNull();
   });
 

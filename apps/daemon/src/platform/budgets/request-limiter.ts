@@ -46,8 +46,6 @@ type Scope = {
 export type Admission = {
   /** Counts the request for a project too. Throws `RATE_LIMITED`, after which the caller must still call `leave`. */
   readonly enterProject: (name: string) => void;
-  /** Counts the request as this many further requests, for work that it causes on other replicas. */
-  readonly addCost: (requests: number) => void;
   /** Frees the request's slots. Further calls have no effect. */
   readonly leave: () => void;
 };
@@ -106,7 +104,6 @@ export const createRequestLimiter = ({ clock, getProject }: LimiterDeps) => {
      */
     enter: (caller: BudgetCaller | null, slot: Slot | null): Admission | null => {
       if (caller !== null && caller.budgetOwner === undefined) return null;
-      const counted: Account[] = [];
       const occupied: Account[] = [];
       const occupy = (account: Account): void => {
         if (slot !== null) account.open.set(slot, countOpen(account, slot) + 1);
@@ -115,7 +112,6 @@ export const createRequestLimiter = ({ clock, getProject }: LimiterDeps) => {
       const enterScope = (scope: Scope): void => {
         if (slot !== null) requireFreeSlot(scope);
         countRequest(scope, clock.monotonic());
-        counted.push(scope.account);
         occupy(scope.account);
       };
       if (caller !== null) enterScope(toUserScope(caller, `user/${caller.budgetOwner}`, USER_SHARE));
@@ -125,9 +121,6 @@ export const createRequestLimiter = ({ clock, getProject }: LimiterDeps) => {
           if (slot !== null) requireSharedSlot(allMembers, scope.account, slot);
           enterScope(scope);
           occupy(allMembers);
-        },
-        addCost: (requests) => {
-          for (const account of counted) account.level += requests;
         },
         leave: () => {
           for (const account of occupied.splice(0))

@@ -144,8 +144,6 @@ export type ProjectRule = {
   readonly kind?: 'images';
   /** If true, the selected project must exist. Otherwise, a misspelled project would look like an empty one. */
   readonly requiresProject?: boolean;
-  /** Text that follows each name, such as a file extension. */
-  readonly suffix?: string;
   /** Returns true if a value in `names` belongs to no project. The value is then neither changed nor authorized. */
   readonly isShared?: (name: string, call: ProjectCall) => boolean | Promise<boolean>;
   /** Returns the project of the resource whose ID is in the input, or null if that resource does not exist. */

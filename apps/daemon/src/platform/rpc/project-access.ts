@@ -127,7 +127,6 @@ const resolveNames = async (
   { knownOwner, requireRole }: { readonly knownOwner: string | null; readonly requireRole: (project: string) => void },
 ): Promise<string | null> => {
   const input: Record<string, unknown> = call.input;
-  const { suffix = '' } = rule;
   let owner = knownOwner;
   if (owner !== null) requireRole(owner);
   for (const field of rule.names ?? []) {
@@ -137,7 +136,7 @@ const resolveNames = async (
     if ((declared ?? DEFAULT_PROJECT) === DEFAULT_PROJECT && (await rule.isShared?.(name, call))) continue;
     const kind = field === 'name' || field === NEW_NAME ? rule.kind : undefined;
     owner = declared ?? owner;
-    const fullName = toFullName(name.slice(0, name.length - suffix.length), owner ?? call.projects.current, kind);
+    const fullName = toFullName(name, owner ?? call.projects.current, kind);
     const { project } = parseFullName(fullName, kind);
     if (!ProjectNameSchema.safeParse(project).success)
       throw new AppError('INVALID_INPUT', { message: `${field}: the name does not end with a valid project name` });
@@ -150,11 +149,10 @@ const resolveNames = async (
       });
     owner = project;
     const [parent = field, child] = field.split('.');
-    const resolved = `${fullName}${suffix}`;
     input[parent] =
       child === undefined
-        ? resolved
-        : { ...asObject(input[parent]), [child]: resolved, ...(field === NEW_NAME && { project }) };
+        ? fullName
+        : { ...asObject(input[parent]), [child]: fullName, ...(field === NEW_NAME && { project }) };
   }
   if (owner !== null && typeof input.confirm === 'string') input.confirm = toFullName(input.confirm, owner, rule.kind);
   return owner;

@@ -12,7 +12,6 @@ import type {
   StoredFile,
 } from '@quorate/core/api/files';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { BudgetedProject } from '@quorate/core/projects/budgets';
 import { formatBytes } from '@quorate/core/text/format';
 import { raceAbort } from '@quorate/kit/abort';
 import type { ByteRange, TransferDirection, TransferTickets } from '@quorate/kit/transfer-tickets';
@@ -20,7 +19,6 @@ import type { ServiceContext } from '../../../platform/context';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import type { BlobStore, ReadOptions } from './blob-store';
-import { createContentCheck } from './content-check';
 import {
   type ContentRange,
   countBytesOn,
@@ -32,7 +30,6 @@ import {
   type ReplicaHoldings,
 } from './peers';
 import type { FileRecord, FilesSnapshot, FilesStore } from './store';
-import { requireUploadBudgets } from './upload-budgets';
 
 export type FilesDeps = Pick<ServiceContext, 'clock' | 'config'> & {
   readonly store: FilesStore;
@@ -41,16 +38,12 @@ export type FilesDeps = Pick<ServiceContext, 'clock' | 'config'> & {
   readonly tickets: TransferTickets;
   /** Returns the names of the VM images that use a file. */
   readonly findImagesUsing: (file: string, signal: AbortSignal) => Promise<readonly string[]>;
-  readonly readProject: (name: string, signal: AbortSignal) => Promise<BudgetedProject>;
   /** Notifies the reconciler that the local content has changed. */
   readonly wake: () => void;
 };
 /** The parameters of a content URL. The ticket authorizes the transfer. */
 type ContentAccess = { readonly name: string; readonly sha256: string; readonly ticket: string };
-/** `needsContent` requires the whole content in one request, even if the cluster already has that content. */
-type UploadRequest = FileContent & { readonly needsContent?: boolean; readonly project?: string | undefined };
 type UploadBody = { readonly offset: number; readonly content: AsyncIterator<Uint8Array> };
-type AdmittedBody = UploadBody & { readonly admit?: (project: string | undefined) => void };
 
 /** The maximum number of files. The limit exists because all records are read and listed in one request. */
 const FILES_MAX = 1_000;
@@ -87,15 +80,14 @@ export const createFiles = (deps: FilesDeps) => {
      * Reserves the name and the quota for a file, or resumes an upload of the same content under that name.
      * @throws AppError `CONFLICT`, `PAYLOAD_TOO_LARGE`, `QUOTA_EXCEEDED` or `DISK_FULL`.
      */
-    upload: (requested: UploadRequest, mutation: AuditedMutationContext): Promise<FileUpload> =>
+    upload: (requested: FileContent, mutation: AuditedMutationContext): Promise<FileUpload> =>
       beginUpload(deps, requested, mutation),
     /**
-     * Receives content, starting at the body's offset. `admit` gets the file's project once the ticket is verified.
+     * Receives content, starting at the body's offset.
      * @throws AppError `FORBIDDEN`, `NOT_FOUND`, `FILE_CORRUPT`, `FILE_UNAVAILABLE` or `DISK_FULL`.
      */
-    receive: async (access: ContentAccess, { admit, ...body }: AdmittedBody, signal: AbortSignal) => {
+    receive: async (access: ContentAccess, body: UploadBody, signal: AbortSignal) => {
       const file = await authorizeTransfer(deps, { transfer: 'upload', access }, signal);
-      admit?.(file.record.project);
       return receive(deps, { file, ...body }, signal);
     },
     /**
@@ -254,11 +246,11 @@ const authorizeTransfer = (
 
 const beginUpload = async (
   deps: FilesDeps,
-  requested: UploadRequest,
+  requested: FileContent,
   { actor, audit, signal }: Omit<AuditedMutationContext, 'idempotency'>,
 ): Promise<FileUpload> => {
   const { store, peers, clock } = deps;
-  const { name, sha256, sizeBytes, project } = requested;
+  const { name, sha256, sizeBytes } = requested;
   audit.change({ target: name });
   return retryOnConflict({ signal }, async () => {
     const snapshot = await store.read(signal);
@@ -266,7 +258,7 @@ const beginUpload = async (
     const file = snapshot.files.find((candidate) => candidate.name === name);
     if (file?.sha256 === sha256 && file.sizeBytes === sizeBytes) {
       const storedBytes = Math.max(0, ...replicas.map((candidate) => countBytesOn(candidate, file)));
-      const offset = file.record.needsContent ? 0 : Math.min(sizeBytes, storedBytes);
+      const offset = Math.min(sizeBytes, storedBytes);
       return { file: describeFile(file, replicas), content: createContentUrl(deps, 'upload', file), offset };
     }
     if (file !== undefined || snapshot.unreadable.has(name))
@@ -276,10 +268,6 @@ const beginUpload = async (
         data: { name },
       });
     requireLimits(deps, requested, snapshot);
-    if (project !== undefined) {
-      const freeBytes = deps.config.files.quota_bytes - totalBytes([...snapshot.files, requested]);
-      requireUploadBudgets(await deps.readProject(project, signal), { sizeBytes, freeBytes }, snapshot);
-    }
     requireDiskSpace(requested, replicas);
     const record = {
       v: 1,
@@ -288,8 +276,6 @@ const beginUpload = async (
       phase: 'uploading',
       atMs: Math.round(clock.now()),
       by: actor.name,
-      project,
-      ...(requested.needsContent && { needsContent: true as const }),
     } as const;
     await store.create({ name, record, snapshot }, { signal });
     // The next attempt finds the file, whether this request or another one has created it.
@@ -297,7 +283,7 @@ const beginUpload = async (
   });
 };
 
-const requireLimits = ({ config }: FilesDeps, requested: UploadRequest, { files }: FilesSnapshot): void => {
+const requireLimits = ({ config }: FilesDeps, requested: FileContent, { files }: FilesSnapshot): void => {
   const { max_bytes: maxBytes, quota_bytes: quotaBytes } = config.files;
   const { name, sha256, sizeBytes } = requested;
   if (sizeBytes > maxBytes)
@@ -308,7 +294,7 @@ const requireLimits = ({ config }: FilesDeps, requested: UploadRequest, { files 
   const sameChecksum = files.find((candidate) => candidate.sha256 === sha256 && candidate.sizeBytes !== sizeBytes);
   if (sameChecksum !== undefined)
     throw new AppError('CONFLICT', {
-      message: `${requested.needsContent ? 'another file' : `file ${sameChecksum.name}`} has the same SHA-256 checksum but a different size`,
+      message: `file ${sameChecksum.name} has the same SHA-256 checksum but a different size`,
       hint: 'Check the size and checksum of the file that you are uploading.',
     });
   if (files.length >= FILES_MAX)
@@ -342,7 +328,7 @@ const requireDiskSpace = (requested: FileContent, replicas: readonly ReplicaHold
 
 const receive = async (
   deps: FilesDeps,
-  { file, offset, content: body }: UploadBody & { readonly file: FileRecord },
+  { file, offset, content }: UploadBody & { readonly file: FileRecord },
   signal: AbortSignal,
 ): Promise<StoredFile> => {
   const { store, blobs, peers, clock } = deps;
@@ -350,8 +336,6 @@ const receive = async (
     throw new AppError('INVALID_INPUT', {
       message: `the upload offset is ${offset}, but ${file.name} is only ${file.sizeBytes} bytes long`,
     });
-  const check = file.record.needsContent ? createContentCheck(file, body) : null;
-  const content = check?.content ?? body;
   const source = async function* (from: number, sourceSignal: AbortSignal): AsyncGenerator<Uint8Array> {
     // Behind a load balancer, the start of the upload may have gone to another replica.
     if (from < offset) {
@@ -368,13 +352,10 @@ const receive = async (
     )
       yield next.value;
   };
-  const isComplete = await blobs
-    .fill(file, { keepBytes: offset, source }, signal)
-    .then(async (isStored) => isStored && (await check?.finish(signal)) !== false)
-    .finally(() => {
-      void body.return?.().catch(() => undefined);
-      deps.wake();
-    });
+  const isComplete = await blobs.fill(file, { keepBytes: offset, source }, signal).finally(() => {
+    void content.return?.().catch(() => undefined);
+    deps.wake();
+  });
   // Update the record even if the file is already stored. The write tells replicas without a copy that one is available
   // now.
   for (let isAnnounced = !isComplete; !isAnnounced; ) {

@@ -78,8 +78,7 @@ export const isMajority = (
 /** Builds the API representation of a file, with its state on each replica. */
 export const describeFile = (file: FileRecord, reports: readonly ReplicaHoldings[]): StoredFile => {
   const { name, sha256, sizeBytes, record } = file;
-  // The copies would show whether another project has the same content.
-  const replicas = (record.needsContent ? [] : reports).map((report): StoredFile['replicas'][number] => {
+  const replicas = reports.map((report): StoredFile['replicas'][number] => {
     const replica = report.name;
     const bytes = countBytesOn(report, file);
     if (hasCompleteCopy(report, file)) return { replica, has: 'all', bytes, problem: null };

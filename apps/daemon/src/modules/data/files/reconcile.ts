@@ -191,7 +191,6 @@ const recreateRecord = async (
 /** Copies a file to this replica if it is missing, and advances the file's phase. */
 const reconcileFile = async (deps: ReconcilerDeps, file: FileRecord, signal: AbortSignal): Promise<void> => {
   const { blobs, peers, store } = deps;
-  if (file.record.needsContent) return;
   // An upload of the same content is in progress, and it triggers another pass when it finishes.
   if (blobs.isBusy(file.sha256)) return;
   if (!isPresent((await blobs.getBlob(file.sha256)) ?? undefined)) await pull(deps, file, signal);

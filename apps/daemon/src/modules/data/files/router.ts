@@ -8,8 +8,7 @@ import {
   NamedFileSchema,
   UploadFileInputSchema,
 } from '@quorate/core/api/files';
-import { PROJECT_PATTERN } from '@quorate/core/resources/names';
-import { type ProjectRule, t } from '../../../platform/rpc/init';
+import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import type { Files } from './files';
 
@@ -20,19 +19,6 @@ declare module '../../../platform/rpc/services' {
 }
 
 const rest = { status: 200, tag: 'files', path: '/v1/files/{name}' } as const;
-
-const IMAGE_FILE_NAME = new RegExp(`^[^@]+(@${PROJECT_PATTERN})?\\.image$`);
-const isClusterFile = (name: unknown): boolean => typeof name !== 'string' || !IMAGE_FILE_NAME.test(name);
-
-/** Files belong to the cluster, except for the upload of an image (`IMAGE.image`), which is in the image's project. */
-const IMAGE_UPLOAD: ProjectRule = {
-  role: 'developer',
-  names: ['name'],
-  kind: 'images',
-  suffix: '.image',
-  isShared: isClusterFile,
-  findRestricted: ({ input }) => (isClusterFile(input.name) ? 'access to a cluster file' : null),
-};
 
 export const filesRouter = t.router({
   list: viewerProcedure
@@ -49,19 +35,14 @@ export const filesRouter = t.router({
 
   get: viewerProcedure
     .meta({
-      project: IMAGE_UPLOAD,
       rest: { ...rest, method: 'GET', summary: "Get a file's details and a temporary download URL" },
     })
     .input(NamedFileSchema.strict())
     .output(GetFileOutputSchema)
-    .query(async ({ ctx, input, signal }) => {
-      const found = await ctx.services.files.get(input.name, signal ?? ctx.closing);
-      return ctx.projects.isRestricted ? { file: found.file, content: '' } : found;
-    }),
+    .query(({ ctx, input, signal }) => ctx.services.files.get(input.name, signal ?? ctx.closing)),
 
   upload: operatorProcedure
     .meta({
-      project: IMAGE_UPLOAD,
       rest: {
         ...rest,
         method: 'POST',
@@ -73,16 +54,10 @@ export const filesRouter = t.router({
     })
     .input(UploadFileInputSchema.strict())
     .output(FileUploadSchema)
-    .mutation(async ({ ctx, input, signal }) => {
-      const mutation = toMutationContext(ctx, signal);
-      const upload = isClusterFile(input.name) ? input : { ...input, project: ctx.projects.current };
-      if (!ctx.projects.isRestricted) return ctx.services.files.upload(upload, mutation);
-      return ctx.services.files.upload({ ...upload, needsContent: true }, mutation);
-    }),
+    .mutation(({ ctx, input, signal }) => ctx.services.files.upload(input, toMutationContext(ctx, signal))),
 
   delete: operatorProcedure
     .meta({
-      project: IMAGE_UPLOAD,
       rest: { ...rest, method: 'DELETE', summary: 'Delete a file from all replicas, or cancel its upload' },
     })
     .input(DeleteFileInputSchema.strict())

@@ -42,7 +42,7 @@ const RECONCILE_INTERVAL_MS = { idle: 6 * 3_600_000, soon: 10_000 };
 const BACKOFF = { baseMs: 500, maxMs: 30_000 };
 
 /** Dependencies from higher modules, which `main` passes in. */
-export type FilesHooks = Pick<FilesDeps, 'findImagesUsing' | 'readProject'> & {
+export type FilesHooks = Pick<FilesDeps, 'findImagesUsing'> & {
   /** Whether a restore is about to replace the file records. */
   readonly isRestoring: () => boolean;
 };

@@ -4,7 +4,7 @@
  */
 import { type FileContent, FilePhaseSchema } from '@quorate/core/api/files';
 import { Sha256Schema } from '@quorate/core/text/checksums';
-import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
+import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
 import { keys, keysForKind } from '../../../platform/store/keys';
@@ -24,18 +24,11 @@ export const StoredRecordSchema = z.object({
   phase: FilePhaseSchema,
   atMs: z.number(),
   by: z.string(),
-  /** The project whose image the file was uploaded for. A file of the cluster has none. */
-  project: z.string().optional(),
-  /**
-   * Set until the uploader has sent the whole content. Files with the same checksum share their content, so a developer
-   * could otherwise obtain another project's image by knowing its checksum.
-   */
-  needsContent: z.literal(true).optional(),
 });
 type StoredRecord = z.infer<typeof StoredRecordSchema>;
 export const fileCodec = createCodec(StoredRecordSchema);
 // @stored etcd/files/deleted
-export const tombstoneCodec = createCodec(StoredRecordSchema.pick({ v: true, project: true }));
+export const tombstoneCodec = createCodec(StoredRecordSchema.pick({ v: true }));
 
 /** A file with its stored record and the revision that the next write compares. */
 export type FileRecord = FileContent & { readonly record: StoredRecord; readonly modRevision: bigint };
@@ -46,16 +39,7 @@ export type FilesSnapshot = {
   readonly unreadable: ReadonlyMap<string, bigint>;
   /** The SHA-256 hashes of deleted content. Another file may still refer to the same content. */
   readonly deleted: ReadonlySet<string>;
-  /** The number of tombstones that each project has left. */
-  readonly deletedByProject: ReadonlyMap<string, number>;
   readonly revision: bigint;
-};
-
-const countByProject = (tombstones: readonly KeyValue[]): Map<string, number> => {
-  const counts = new Map<string, number>();
-  for (const project of tombstones.flatMap((kv) => tryDecode(tombstoneCodec, kv)?.project ?? []))
-    counts.set(project, (counts.get(project) ?? 0) + 1);
-  return counts;
 };
 
 /**
@@ -99,7 +83,6 @@ export const createFilesStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGran
         deleted: new Set(
           kvs.flatMap(({ key }) => (key.startsWith(tombstonePrefix) ? [key.slice(tombstonePrefix.length)] : [])),
         ),
-        deletedByProject: countByProject(kvs.filter(({ key }) => key.startsWith(TOMBSTONES.prefix))),
         revision,
       };
     },
@@ -128,14 +111,14 @@ export const createFilesStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGran
           { etcd },
           {
             compares: [unchanged(name, modRevision)],
-            then: [put(name, { ...record, phase, needsContent: undefined })],
+            then: [put(name, { ...record, phase })],
           },
           write,
         )
       ).ok,
     /** Deletes a record. Without `sha256`, no tombstone is written, so the content stays on disk. */
     remove: async (
-      { name, modRevision, sha256, record }: Pick<FileRecord, 'name' | 'modRevision'> & Partial<FileRecord>,
+      { name, modRevision, sha256 }: Pick<FileRecord, 'name' | 'modRevision'> & Partial<FileRecord>,
       write: CommitOptions,
     ): Promise<boolean> => {
       const then: Op[] = [{ kind: 'delete', key: NAMES.getKey(name) }];
@@ -143,7 +126,7 @@ export const createFilesStore = (etcd: RecordsEtcd & Pick<EtcdClient, 'leaseGran
         then.push({
           kind: 'put',
           key: tombstonePrefix + sha256,
-          value: tombstoneCodec.encode({ v: 1, project: record?.project }),
+          value: tombstoneCodec.encode({ v: 1 }),
           lease: await lease.now(write),
         });
       const { ok } = await commit({ etcd }, { compares: [unchanged(name, modRevision)], then }, write).catch(

@@ -2,7 +2,6 @@
  * The project rules that the compute routes declare in `meta.project`. The functions in a rule receive input that has not
  * been validated. See `platform/rpc/DESIGN.md`.
  */
-import { imageFileName } from '@quorate/core/api/images';
 import { VmBackupIdSchema } from '@quorate/core/api/vm-backups';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
@@ -44,12 +43,6 @@ export const BY_PRIVATE_IMAGE: ProjectRule = {
   findRestricted: async (call) => ((await isPublicImage(call.input.name, call)) ? 'changing a public image' : null),
 };
 
-/** Returns true if `file` is the upload of an image. A client may have used the image's local name for the file. */
-export const isUploadOf = (image: string, project: string, file: unknown): boolean => {
-  const localName = getLocalName(image, 'images');
-  return file === imageFileName(localName) || file === imageFileName(`${localName}@${project}`);
-};
-
 /** The rule of `images.create`. A URL would let the caller send requests from a host's own address. */
 export const NEW_IMAGE: ProjectRule = {
   names: [NEW_NAME, 'spec.vm'],
@@ -58,8 +51,7 @@ export const NEW_IMAGE: ProjectRule = {
     const { name } = asObject(call.input.metadata);
     const { url, file, isPublic } = asObject(call.input.spec);
     if (url !== undefined) return 'importing an image from a URL instead of uploading it';
-    if (file !== undefined && typeof name === 'string' && !isUploadOf(name, call.projects.current, file))
-      return 'importing a cluster file';
+    if (file !== undefined) return 'importing a cluster file';
     return isPublic || (await isPublicImage(name, call)) ? 'creating a public image' : null;
   },
 };

@@ -6,7 +6,6 @@ import {
   DeleteImageInputSchema,
   ImageTaskSchema,
   ImportImageInputSchema,
-  imageFileName,
   imageKind,
 } from '@quorate/core/api/images';
 import { OptionalImportStatusSchema } from '@quorate/core/api/vm-import';
@@ -16,7 +15,7 @@ import { getLocalName } from '@quorate/core/resources/names';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure, toMutationContext } from '../../../platform/rpc/procedures';
 import { NEW_NAME } from '../../../platform/rpc/project-access';
-import { BY_PRIVATE_IMAGE, isUploadOf, NEW_IMAGE } from '../../resources/admission/route-rules';
+import { BY_PRIVATE_IMAGE, NEW_IMAGE } from '../../resources/admission/route-rules';
 import { BY_VISIBLE_IMAGE, prepareRedactImage } from '../../resources/admission/shared-resources';
 import { createResourceRoutes } from '../../resources/api/routes';
 import type { PoolsService } from './service';
@@ -64,17 +63,14 @@ export const imagesRouter = t.router({
     .output(ImageTaskSchema)
     .mutation(({ ctx, input, signal }) => {
       const mutation = toMutationContext(ctx, signal);
-      const { metadata, spec } = input;
-      const { name } = metadata;
-      requireUnreservedName(name);
+      requireUnreservedName(input.metadata.name);
       // A guest can read any file that is imported as an image, so the token also needs the files scope.
-      if (spec.file !== undefined && !scopeAllows(mutation.actor.scopes, 'files'))
+      if (input.spec.file !== undefined && !scopeAllows(mutation.actor.scopes, 'files'))
         throw new AppError('FORBIDDEN', {
           message: `the API token ${mutation.actor.name} does not have the files scope`,
           data: { neededScope: 'files' },
         });
-      const upload = isUploadOf(name, ctx.projects.current, spec.file) && { file: imageFileName(name) };
-      return ctx.services.images.create({ metadata, spec: { ...spec, ...upload } }, mutation);
+      return ctx.services.images.create(input, mutation);
     }),
 
   import: operatorProcedure
