@@ -1,23 +1,24 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { startAccelerator } from './accelerator';
 import { linkInMemory } from './testing/link-in-memory';
 
 const installed = { system: 'qemu', img: 'qemu-img', version: '10.0.0', accel: 'tcg' } as const;
 
 /** Returns a host whose KVM has the given problems, which the test can change. */
-const createHost = (problems: { device?: string; boot?: string }) => {
+const createHost = (problems: { device?: string; boot?: string }, hasHardware = true) => {
   const { context, close } = linkInMemory();
   onTestFinished(close);
   const probes = {
-    findKvmDeviceProblem: async () => problems.device ?? null,
-    findKvmBootProblem: async () => problems.boot ?? null,
+    findKvmDeviceProblem: vi.fn(async () => problems.device ?? null),
+    findKvmBootProblem: vi.fn(async () => problems.boot ?? null),
+    hasHardwareVirtualization: async () => hasHardware,
   };
   const start = (setting: 'auto' | 'kvm' | 'tcg') =>
     startAccelerator({ ...context, clock: createAcceleratedClock(500) }, { installed, setting }, probes);
-  return { problems, start, isVerified: () => existsSync(join(context.dir, 'kvm-verified')) };
+  return { problems, probes, start, isVerified: () => existsSync(join(context.dir, 'kvm-verified')) };
 };
 
 describe('the accelerator of a node', () => {
@@ -28,6 +29,14 @@ describe('the accelerator of a node', () => {
     delete host.problems[kind];
     await expect.poll(host.isVerified).toBe(true);
     expect([qemu?.accel, getFailure()]).toEqual(['kvm', null]);
+  });
+
+  it('does not repeat a failed boot test on a CPU without hardware virtualization', async () => {
+    const { probes, start } = createHost({ boot: 'too slow' }, false);
+    const { getFailure } = await start('auto');
+    await expect.poll(() => probes.findKvmDeviceProblem.mock.calls.length).toBeGreaterThan(5);
+    expect(probes.findKvmBootProblem).toHaveBeenCalledOnce();
+    expect(getFailure()).toBe('too slow');
   });
 
   it('returns from KVM to emulation only if emulation is configured', async () => {

@@ -11,7 +11,7 @@ import type { Config } from '@quorate/core/config/schema';
 import { MAX_KVM_FAILURE_LENGTH } from '@quorate/core/nodes/node';
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import { runLoop } from '@quorate/kit/loop';
-import { findKvmBootProblem, findKvmDeviceProblem, type Qemu } from '@quorate/qemu/probe';
+import { findKvmBootProblem, findKvmDeviceProblem, hasHardwareVirtualization, type Qemu } from '@quorate/qemu/probe';
 import type { AgentContext } from './context';
 
 type Accelerator = {
@@ -29,7 +29,7 @@ const BOOT_RETRY = { firstMs: 5_000, maxMs: 600_000 };
 export const startAccelerator = async (
   { clock, dir, logger, signal }: Pick<AgentContext, 'clock' | 'dir' | 'logger' | 'signal'>,
   { installed, setting }: { readonly installed: Qemu | null; readonly setting: Config['node']['accel'] },
-  probes = { findKvmDeviceProblem, findKvmBootProblem },
+  probes = { findKvmDeviceProblem, findKvmBootProblem, hasHardwareVirtualization },
 ): Promise<Accelerator> => {
   const marker = join(dir, 'kvm-verified');
   if (setting === 'tcg') await rm(marker, { force: true });
@@ -45,7 +45,9 @@ export const startAccelerator = async (
   const testBootIfDue = async (): Promise<string | null> => {
     if (clock.monotonic() < nextBootAtMs) return bootProblem;
     bootProblem = await probes.findKvmBootProblem(installed, dir, signal);
-    nextBootAtMs = bootProblem === null ? Number.POSITIVE_INFINITY : clock.monotonic() + retryDelayMs;
+    // A CPU without hardware virtualization would fail the test again.
+    const isFinal = bootProblem === null || !(await probes.hasHardwareVirtualization());
+    nextBootAtMs = isFinal ? Number.POSITIVE_INFINITY : clock.monotonic() + retryDelayMs;
     retryDelayMs = Math.min(2 * retryDelayMs, BOOT_RETRY.maxMs);
     return bootProblem;
   };

@@ -15,8 +15,7 @@ const SETTLE_MS = 75_000;
 const SAMPLE_EVERY_MS = 10_000;
 /** The samples cover one minute. */
 const SAMPLES = 6;
-/** On a computer without KVM, the default setting makes the agent repeat a boot test during the first minutes. */
-const CONFIG = { node: { enabled: true, accel: 'tcg' } };
+const CONFIG = { node: { enabled: true } };
 /** The commit of version 0.5.0. */
 const BASELINE = '594c470';
 

@@ -66,6 +66,10 @@ export const findKvmDeviceProblem = async (): Promise<string | null> => {
   }
 };
 
+/** Returns true if the CPU has VT-x or AMD-V. The result changes only when the host restarts. */
+export const hasHardwareVirtualization = async (): Promise<boolean> =>
+  /\b(vmx|svm)\b/.test((await readFileIfExists('/proc/cpuinfo')) ?? '');
+
 /**
  * Boots a test guest with KVM. Access to /dev/kvm is not enough, because a nested guest can hang immediately.
  *
@@ -79,7 +83,7 @@ export const findKvmBootProblem = async (
 ): Promise<string | null> => {
   // The test guest is x86 code, so an ARM host relies on the device alone.
   if (process.arch !== 'x64') return process.arch === 'arm64' ? null : `KVM is not supported on ${process.arch} hosts`;
-  const hasHardware = /\b(vmx|svm)\b/.test((await readFileIfExists('/proc/cpuinfo')) ?? '');
+  const hasHardware = await hasHardwareVirtualization();
   const timeoutMs = hasHardware ? KVM_TEST_TIMEOUT_MS.withHardware : KVM_TEST_TIMEOUT_MS.withoutHardware;
   const greeted = new AbortController();
   let output = '';
