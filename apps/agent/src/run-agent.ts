@@ -76,7 +76,7 @@ export const startAgent = async (
   let everyMs = config.heartbeat;
   let isShuttingDown = false;
   const sendHeartbeat = async (loopSignal: AbortSignal): Promise<void> => {
-    const addresses = (await localIpv4Networks()).slice(0, MAX_NODE_ADDRESSES);
+    const addresses = localIpv4Networks().slice(0, MAX_NODE_ADDRESSES);
     const facts = {
       ...hostFacts,
       ...services.getFacts(),

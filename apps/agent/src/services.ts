@@ -4,15 +4,18 @@
  * nodes load this code.
  */
 
+import { existsSync, statSync } from 'node:fs';
 import type { Config } from '@quorate/core/config/schema';
 import { historyCalls } from '@quorate/core/history/wire';
 import type { NodeFacts } from '@quorate/core/nodes/node';
+import type { Capability } from '@quorate/core/placement/capabilities';
 import { startMetricsRecorder } from '@quorate/host/metrics-recorder';
+import { memoizeLast } from '@quorate/kit/memoize';
 import type { ProxySettings } from '@quorate/kit/proxy-settings';
 import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import { findAppliance } from '@quorate/qemu/guestfs/appliance-image';
 import { isAwaitingKvm, watchQemuCapabilities } from '@quorate/qemu/hardware/emulators';
-import { probeQemu } from '@quorate/qemu/probe';
+import { probeQemu, type Qemu } from '@quorate/qemu/probe';
 import { chooseLauncher } from '@quorate/qemu/unit-launcher';
 import { findRestic } from '@quorate/restic/commands';
 import { startAccelerator } from './accelerator';
@@ -34,6 +37,29 @@ import { createRepositoryService } from './repositories/service';
 import { startSeedService } from './seeds';
 import { registerMigrationLimits } from './vms/migration-slots';
 import { startVmService, type VmService } from './vms/service';
+
+const PACKAGE_DATABASE = '/var/lib/dpkg/status';
+const SEARCH_PROGRAMS_EVERY_MS = 60_000;
+
+/**
+ * Returns a function that lists the capabilities of the installed programs. It searches again when a package or the
+ * accelerator has changed, and once a minute for programs that were installed in another way.
+ */
+const watchPrograms = ({ clock, searchPath }: AgentContext, qemu: Qemu | null) => {
+  const getQemuCapabilities = watchQemuCapabilities(qemu);
+  const search = memoizeLast((..._causes: unknown[]): Capability[] => [
+    ...getQemuCapabilities(),
+    ...listFirmwareCapabilities(listUefiFirmware(), searchPath),
+    ...(findRestic(searchPath) === undefined ? [] : ['restic' as const]),
+    ...(findAppliance(searchPath) === null ? [] : ['libguestfs' as const]),
+  ]);
+  return (): Capability[] =>
+    search(
+      existsSync(PACKAGE_DATABASE) && statSync(PACKAGE_DATABASE).mtimeMs,
+      qemu?.accel,
+      Math.floor(clock.monotonic() / SEARCH_PROGRAMS_EVERY_MS),
+    );
+};
 
 /**
  * Starts the services in dependency order. The agent connects to no replica until this has finished.
@@ -110,16 +136,10 @@ export const startServices = async (
   registerGuestTest(context, { qemu, launcher, pools });
   registerMigrationLimits(context, config);
   const hasUnexpectedSharedUser = qemu !== null && launcher.users === null && !config.allow_shared_user;
-  const getQemuCapabilities = watchQemuCapabilities(qemu);
+  const getProgramCapabilities = watchPrograms(context, qemu);
   const getFacts = (): Partial<NodeFacts> => ({
     agentId,
-    capabilities: [
-      ...getQemuCapabilities(),
-      ...networks.getCapabilities(),
-      ...listFirmwareCapabilities(listUefiFirmware(), context.searchPath),
-      ...(findRestic(context.searchPath) === undefined ? [] : ['restic']),
-      ...(findAppliance(context.searchPath) === null ? [] : ['libguestfs']),
-    ],
+    capabilities: [...getProgramCapabilities(), ...networks.getCapabilities()],
     accel: qemu?.accel ?? null,
     kvmFailure: getKvmFailure(),
     ...diskIo.peek(),

@@ -1,7 +1,8 @@
 /** Measures the load of the whole host from the counters of Linux. Reading them does not access a disk. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { freemem, totalmem } from 'node:os';
 import { HOST_METRICS, type HostMetricId } from '@quorate/core/api/history-metrics';
+import { readKernelFile } from '@quorate/kit/kernel-file';
 import { getIncrease, getRatio, type MetricValues } from '@quorate/kit/metric-summary';
 
 /** Returns the text of a file in /proc, or "" if the system does not provide it. */
@@ -14,13 +15,7 @@ const PHYSICAL_DISK = /^(?:(?:sd|vd|xvd)[a-z]+|nvme\d+n\d+|mmcblk\d+)$/;
 const ETHERNET_NAME = /^eth\d+$/;
 const SECTOR_BYTES = 512;
 
-const readProcFile: ReadProcFile = (path) => {
-  try {
-    return readFileSync(`/proc/${path}`, 'utf8');
-  } catch {
-    return '';
-  }
-};
+const readProcFile: ReadProcFile = (path) => readKernelFile(`/proc/${path}`);
 
 /** Returns the sum of the columns over all rows, or undefined if there are no rows. */
 const sumColumns = (rows: readonly (readonly string[])[], ...columns: number[]): number | undefined =>

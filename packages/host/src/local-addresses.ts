@@ -1,7 +1,7 @@
 /** Lists all IPv4 addresses at which this host accepts connections. */
-import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { isBroadBlock } from '@quorate/core/nodes/node-trust';
+import { readKernelFile } from '@quorate/kit/kernel-file';
 
 /**
  * Lists the host's IPv4 addresses, except loopback, sorted and each with a prefix length ("10.0.0.5/32").
@@ -9,8 +9,8 @@ import { isBroadBlock } from '@quorate/core/nodes/node-trust';
  * `os.networkInterfaces()` alone is not enough. It omits interfaces without a carrier, such as an unused Docker bridge,
  * and entire networks that are routed to the host. The kernel's routing table lists both.
  */
-export const localIpv4Networks = async (): Promise<string[]> => {
-  const routed = parseLocalRoutes(await readFile('/proc/net/fib_trie', 'utf8').catch(() => ''));
+export const localIpv4Networks = (): string[] => {
+  const routed = parseLocalRoutes(readKernelFile('/proc/net/fib_trie'));
   const assigned = Object.values(networkInterfaces()).flatMap((entries = []) =>
     entries.filter(({ family }) => family === 'IPv4'),
   );

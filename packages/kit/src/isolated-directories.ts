@@ -48,7 +48,8 @@ export const findFileHelper = (path: string): FileHelper | null => {
   if (directories.size === 0) return null;
   const absolute = resolve(path);
   const directory = findDirectory(absolute);
-  if (directory === undefined) return null;
+  // The data directory and its parents need no helper, whatever the mount table says.
+  if (directory === undefined || contains(absolute, directory.dataDir)) return null;
   if (directory.layout === undefined || performance.now() - directory.layout.readAtMs > LAYOUT_MAX_AGE_MS) {
     const previous = directory.layout;
     directory.layout = readLayout(directory);

@@ -78,7 +78,7 @@ export type Loop = {
 
 const DEFAULT_MAX_PAUSE_MS = 300_000;
 /** A loop's ticks are aligned to the largest of these grids that divides its interval. */
-const TICK_GRIDS_MS = [10_000, 2_000, 1_000];
+const TICK_GRIDS_MS = [10_000, 5_000, 2_000, 1_000];
 const MAX_ALIGNED_INTERVAL_MS = 60_000;
 
 /**

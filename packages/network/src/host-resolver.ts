@@ -1,5 +1,5 @@
 /** Reads how the host resolves names, so that guests can get the same results. See resolv.conf(5) and hosts(5). */
-import { stat } from 'node:fs/promises';
+import { statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
 import { SearchDomainSchema } from '@quorate/core/vms/vm';
@@ -23,13 +23,17 @@ const LOCAL_ADDRESS = /^(127\.|::1$|f[ef][0-9a-f]{2}:)/i;
 /** Returns a function that reads the host's files if they have changed. An unchanged result stays the same object. */
 export const createHostResolverReader = (): (() => Promise<HostResolver>) => {
   let last: { readonly versions: string; readonly resolver: HostResolver } | undefined;
-  const readVersion = (file: string) =>
-    stat(file).then(
-      ({ ino, size, ctimeMs }) => [ino, size, ctimeMs],
-      () => null,
-    );
+  // The kernel has these entries in its cache, so that a round trip to another thread would cost more than the call.
+  const readVersion = (file: string) => {
+    try {
+      const stats = statSync(file, { throwIfNoEntry: false });
+      return [stats?.ino, stats?.size, stats?.ctimeMs];
+    } catch {
+      return null;
+    }
+  };
   return async () => {
-    const versions = JSON.stringify(await Promise.all(FILES.map(readVersion)));
+    const versions = JSON.stringify(FILES.map(readVersion));
     if (last?.versions === versions) return last.resolver;
     const texts = await Promise.all(FILES.map(async (file) => (await readFileIfExists(file).catch(() => null)) ?? ''));
     const [resolvConf = '', hosts = '', nsswitch = '', stubConf = ''] = texts;

@@ -13,8 +13,8 @@ import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { hasPassthrough } from '@quorate/core/vms/passthrough';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { withTimeout } from '@quorate/kit/abort';
-import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
+import { readKernelFile } from '@quorate/kit/kernel-file';
 import { FILES } from './arguments';
 import { getBlockDriver } from './block-drivers/volumes';
 import { formatExitRecord, SYSTEMD_EXIT } from './exit-report';
@@ -77,7 +77,7 @@ exit 0
 /** Returns the name of the Quorate system unit in which this process runs as root, or null. */
 export const findOwnUnit = async (): Promise<string | null> => {
   if (process.getuid?.() !== 0) return null;
-  const cgroups = (await readFileIfExists('/proc/self/cgroup')) ?? '';
+  const cgroups = readKernelFile('/proc/self/cgroup');
   return /\/system\.slice\/(quorate[\w-]*\.service)$/m.exec(cgroups)?.[1] ?? null;
 };
 

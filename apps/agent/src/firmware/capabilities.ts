@@ -4,7 +4,7 @@ import { GUEST_ARCHITECTURES } from '@quorate/core/vms/vm-settings';
 import { findUefiFirmware, type UefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import { findSwtpm } from '@quorate/qemu/firmware/swtpm';
 
-/** Returns the capabilities of the installed packages. Each heartbeat calls this, so a new package is noticed. */
+/** Returns the capabilities of the installed packages. */
 export const listFirmwareCapabilities = (installed: readonly UefiFirmware[], searchPath: string): Capability[] => {
   const capabilities: Capability[] = GUEST_ARCHITECTURES.filter(
     (arch) => findUefiFirmware(installed, { arch, secureBoot: false }) !== undefined,

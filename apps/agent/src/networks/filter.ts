@@ -68,7 +68,7 @@ export const openFilter = async ({ clock, logger }: Pick<AgentContext, 'clock' |
     const { replicas } = reports;
     const thisHost = {
       service: 'cluster',
-      hosts: await localIpv4Networks(),
+      hosts: localIpv4Networks(),
       ports: [...new Set(replicas.flatMap(({ ports }) => ports))],
     };
     const resolved = await Promise.all(

@@ -144,11 +144,8 @@ const createUpdateBuilder = (context: FilterUpdatesContext, { nodes, getLinkAddr
   };
 
   return async (runSignal: AbortSignal): Promise<FilterUpdate> => {
-    const [bucket, allNodes, ownAddresses] = await Promise.all([
-      objectStore(runSignal),
-      nodes(runSignal),
-      localIpv4Networks(),
-    ]);
+    const [bucket, allNodes] = await Promise.all([objectStore(runSignal), nodes(runSignal)]);
+    const ownAddresses = localIpv4Networks();
     const poolCache = await context.resources.of(poolResource).read(runSignal);
     const revision = String(poolCache.revision());
     const members = observer.members();

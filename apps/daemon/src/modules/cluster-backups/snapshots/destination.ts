@@ -149,6 +149,7 @@ const watchMount = (
     logger: context.logger.child({ component: 'backup' }),
     run: async (loopSignal) => {
       await ready;
+      if (reported === null && !context.backupPolicy.canLoseDisk(backup.dir)) return;
       const problem = await context.backupPolicy.requireMounted(backup.dir).then(() => null, toAppError);
       const current = state.now().lastFailure?.message ?? null;
       if (problem !== null && problem.message !== current) state.failed(problem);

@@ -93,7 +93,6 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
   let memory = deps.memory?.clusterId === deps.cluster().clusterId ? deps.memory : null;
   for (const { dir } of [file, memory ?? file]) isolateBackupDir(dir, deps.dataDir);
 
-  const remember = (): Promise<void> => saveMemory(deps, memory);
   const isExplicit = (key: string): boolean => isExplicitKey(explicitKeys, key);
   /**
    * Resolves the effective policy. An unreadable record changes nothing. If the record is unreadable at startup, all
@@ -126,7 +125,7 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
     if (memory === null) return;
     if (memory.dir === dir && memory.mountPoint === disk.mountPoint) return;
     memory = { ...memory, dir, ...disk };
-    await remember();
+    await saveMemory(deps, memory);
   };
   /** A new directory on the disk of the previous directory needs the same mount. */
   const findKnownDisk = (dir: string) =>
@@ -181,13 +180,15 @@ export const createEffectivePolicy = (deps: PolicyDeps) => {
       const isDiskGone = !isBelowMountPoint(disk.mountPoint ?? '', knownDisk);
       if (knownDisk.dir === dir || isDiskGone) await rememberDir(knownDisk.dir, disk);
     },
+    /** Returns false if the last check found `dir` on the system disk or the data disk, which cannot be unmounted. */
+    canLoseDisk: (dir: string): boolean => findKnownDisk(dir)?.mountPoint !== null,
     /** Returns the free bytes that backups must leave in `dir`, so that no guest of this host is paused. */
     readGuestReserveBytes: (dir: string): Promise<number> =>
       readGuestReserveBytes({ root: dir, dir: getAgentDir(deps.dataDir), etcdDir: deps.etcdDir }),
     /** Records that this replica's backups are now stored in `dir`. Throws as `requireMounted` does. */
     useDir: async (dir: string): Promise<void> => rememberDir(dir, await checkDisk(dir)),
     /** Saves the effective retention and the directory to the local disk. Never throws. */
-    remember,
+    remember: (): Promise<void> => saveMemory(deps, memory),
     /** Resolves when the cluster policy has been loaded. Throws the signal's reason. */
     waitUntilLoaded: async (signal: AbortSignal): Promise<void> => {
       for await (const entry of resolved.watch(signal)) if (entry !== null) return;

@@ -47,6 +47,8 @@ import { verifyLocalSnapshot } from './verify-snapshot';
 
 /** `max` is the interval of the status checks. Both values also bound the backoff of the schedule loop. */
 const CHECK_INTERVAL_MS = { min: 1_000, max: 30_000 };
+/** An idle replica checks the schedule this often, because its clock may have been changed. */
+const MAX_SCHEDULE_PAUSE_MS = 120_000;
 /** The shutdown timeout. A running backup is aborted, so only its temporary file has to be deleted. */
 const STOP_TIMEOUT_MS = 5_000;
 /** The delay before the policy watch is restarted. */
@@ -272,9 +274,12 @@ const startPeriodic = (context: SnapshotContext, { ready, signal }: BackupDestin
     replicas,
     cluster: () => getLineage(context),
   });
+  const isDueSoon = (): boolean =>
+    policy.now().enabled && (deps.state.now().nextAtMs ?? 0) - context.clock.now() < 2 * MAX_SCHEDULE_PAUSE_MS;
   return runLoop({
     name: 'backup',
     everyMs: policy.checkIntervalMs,
+    pause: { until: context.observer.changes, unless: isDueSoon, maxMs: MAX_SCHEDULE_PAUSE_MS },
     signal,
     wake: policy.changes(signal),
     // Failures are logged where they occur, and the backup state determines the retry time.

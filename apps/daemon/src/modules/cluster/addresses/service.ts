@@ -259,7 +259,8 @@ const createHostPoller = ({
     if (currentNote !== null && currentNote !== note) report(currentNote);
     note = currentNote;
     // Require two consecutive detections, because an address may be removed and immediately added again.
-    const isDead = addressTracker.hasAddress() && (await hasDeadConnection(parsePeerUrl(peerUrl).port));
+    const isDead =
+      mayLoseConnections() && addressTracker.hasAddress() && (await hasDeadConnection(parsePeerUrl(peerUrl).port));
     if ((isBackAfterLongOutage() || (isDead && wasDead)) && mayLoseConnections()) restartLocalEtcd('address-changed');
     wasDead = isDead && !wasDead;
     return hasChanged;

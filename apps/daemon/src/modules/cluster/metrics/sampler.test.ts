@@ -1,6 +1,6 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { makeEtcdStatus } from '../health/testing/fake-facts';
 import { createSampler, type EtcdSample } from './sampler';
 
@@ -8,7 +8,7 @@ const MINUTE_MS = 60_000;
 const { signal } = new AbortController();
 
 /** The database grows by one byte per minute, and has a quota of 1,000 bytes. */
-const setUp = () => {
+const setUp = (overrides: Partial<Parameters<typeof createSampler>[0]> = {}) => {
   const clock = createFakeClock(0);
   const peers = new Map([['b', { isUp: true, rttCount: 1, rttSumSeconds: 0.002 }]]);
   const members = [
@@ -23,6 +23,7 @@ const setUp = () => {
     status: () => ({ members }) as ClusterStatus,
     quotaBytes: 1_000,
     liveBytes: () => 900,
+    ...overrides,
   });
   return { clock, sampler };
 };
@@ -39,6 +40,22 @@ it('reports the Raft links, and each write in one sample', async () => {
     { writesPerSecond: 0, writeP99Ms: null },
   ]);
   expect(sampler.links()).toEqual([{ toId: 'b', isUp: true, rttMs: 2 }]);
+});
+
+it.each([
+  { members: 1, scrapes: 1 },
+  { members: 3, scrapes: 3 },
+])('scrapes an idle etcd with $members members $scrapes times, and again after a change', async (expected) => {
+  let version = 1;
+  const readMetrics = vi.fn(async () => ({ fsync: { count: 0, sumSeconds: 0 }, peers: new Map() }));
+  const members = Array.from({ length: expected.members }, (_, index) => ({ isSelf: index === 0 }));
+  const status = () => ({ members }) as ClusterStatus;
+  const { sampler } = setUp({ readMetrics, status, getUnviewedVersion: () => version });
+  for (let sample = 0; sample < 14; sample += 1) await sampler.measure(signal);
+  expect(readMetrics).toHaveBeenCalledTimes(expected.scrapes);
+  version += 1;
+  await sampler.measure(signal);
+  expect(readMetrics).toHaveBeenCalledTimes(expected.scrapes + 1);
 });
 
 it('forecasts when the database will be full', async () => {

@@ -17,7 +17,7 @@ export const SAMPLE_INTERVAL_MS = 5_000;
 const MAX_WRITES = 512;
 /**
  * While the cluster is idle, etcd's metrics are scraped only once in this many samples. They change little then, and a
- * scrape costs etcd more than a second of idling does.
+ * scrape costs etcd more than a second of idling does. Without other members, they do not change at all.
  */
 const IDLE_SAMPLES_PER_SCRAPE = 6;
 
@@ -70,7 +70,7 @@ export const createSampler = (deps: SamplerDeps): Sampler => {
       previousMetrics !== null &&
       version !== null &&
       version === lastScrape.version &&
-      lastScrape.samplesSince < IDLE_SAMPLES_PER_SCRAPE &&
+      (deps.status().members.length === 1 || lastScrape.samplesSince < IDLE_SAMPLES_PER_SCRAPE) &&
       links.every(({ isUp }) => isUp)
     )
       return previousMetrics;
