@@ -2,11 +2,15 @@
 
 import { createHash, createPublicKey, X509Certificate } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
+import { memoizeLast } from '@quorate/kit/memoize';
 import { getCertificateClusterId, isRootCa, parseOrganizationalUnit, parseSubject } from './names';
 import type { PeerIdentity } from './types';
 
 /** A certificate chain, leaf first. */
 export type Chain = readonly X509Certificate[];
+
+/** Parsing a certificate is slow, and all nodes connect at once after a restart. */
+const parseCa = memoizeLast((pem: string) => new X509Certificate(pem));
 
 /**
  * Verifies a peer's certificate and returns its identity. Returns null unless the leaf is signed by the cluster CA or
@@ -24,7 +28,7 @@ export const identifyPeer = (
       ? [toCertificate(presented) ?? []].flat()
       : presented;
   const [leaf = null] = chain;
-  const ca = new X509Certificate(caCertPem);
+  const ca = parseCa(caCertPem);
   if (
     leaf === null ||
     leaf.ca ||

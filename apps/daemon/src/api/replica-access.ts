@@ -194,6 +194,20 @@ export const authenticatePeer = (request: FastifyRequest, check: AccessCheckDeps
   return { ...peer, hasLeft: revokedAtMs !== null };
 };
 
+/** Returns the client's certificate, which the nodes service validates. Throws `UNAUTHENTICATED` if there is none. */
+export const requireNodeCertificate = (request: FastifyRequest, check: AccessCheckDeps) => {
+  const { certificate, identity } = check.readClientCertificate(request.raw.socket as TLSSocket);
+  if (certificate === null)
+    throw new AppError('UNAUTHENTICATED', { message: 'this endpoint requires a node certificate' });
+  return { certificate, identity };
+};
+
+/** Returns true if the client has a valid, unrevoked certificate from the cluster CA. */
+export const hasValidCertificate = (request: FastifyRequest, check: AccessCheckDeps): boolean => {
+  const { certificate, identity } = check.readClientCertificate(request.raw.socket as TLSSocket);
+  return certificate !== null && identity !== null && check.revokedAt(certificate) === null;
+};
+
 /** Returns a report if the client is a node with a valid, unrevoked certificate of a newer generation, or else null. */
 export const readNodeReport = (request: FastifyRequest, check: AccessCheckDeps): GenerationReport | null => {
   const { certificate, identity } = check.readClientCertificate(request.raw.socket as TLSSocket);

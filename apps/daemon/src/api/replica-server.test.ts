@@ -10,19 +10,19 @@ import { formatSnapshotName } from '@quorate/core/cluster-backups/snapshots/snap
 import { AppError } from '@quorate/core/errors/app-error';
 import { ProblemSchema } from '@quorate/core/errors/problem';
 import type { CommitRequest, PrepareRequest } from '@quorate/core/join/wire';
-import { NODE_JOIN_PATH, NODE_LINK_PATH } from '@quorate/core/nodes/node-wire';
+import { NODE_JOIN_PATH, NODE_LINK_PATH, NODE_LINK_PROTOCOL } from '@quorate/core/nodes/node-wire';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { VERSION_HEADER } from '@quorate/core/versions/oldest-supported';
-import { createReplicaClient } from '@quorate/host/replica-client';
+import { createReplicaClient, openUpgradedConnection } from '@quorate/host/replica-client';
 import { createFeed } from '@quorate/kit/feed';
 import { silentLogger } from '@quorate/kit/logger';
 import { identifyPeer } from '@quorate/pki/chain';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import type { KeyAndCert } from '@quorate/pki/types';
-import { afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { makeReport } from '../modules/cluster-backups/recovery/testing/fake-survivors';
 import type { TcpServer } from './http/tcp-server';
-import type { ReplicaPort, RestoreReplicaPort } from './ports';
+import type { NodesPort, ReplicaPort, RestoreReplicaPort } from './ports';
 import { createReplicaServer, type ReplicaServerDeps } from './replica-server';
 import { createTestPki, type TestPki } from './testing/certificates';
 
@@ -331,6 +331,25 @@ describe('replica listener', () => {
       const response = await call({ port, method, path, body, as: replica, version });
       expect([path, ...statusAndCode(response)]).toEqual([path, 409, 'UPGRADE_UNSUPPORTED']);
     }
+  });
+
+  it('keeps the connection of a node until the replica has started, unless its certificate is invalid', async () => {
+    const started = { link: () => (socket) => void socket.end('linked') } as Partial<NodesPort> as NodesPort;
+    const nodes = vi.fn((): NodesPort | null => started);
+    const revokedAt = vi.fn((): number | null => null);
+    const { port } = await serve({ nodes, revokedAt });
+    const connect = ({ certPem: cert, keyPem: key }: KeyAndCert) => {
+      nodes.mockReturnValueOnce(null);
+      const tls = { ...pinnedTlsOptions(pki.ca.certPem), cert, key };
+      const upgrade = { path: NODE_LINK_PATH, protocol: NODE_LINK_PROTOCOL, tls };
+      return openUpgradedConnection(`https://${HOST}:${port}`, upgrade);
+    };
+    const node = await pki.leaf({ kind: 'node' });
+    expect(String(await once(await connect(node), 'data'))).toBe('linked');
+    const foreign = await (await createTestPki()).leaf({ kind: 'node' });
+    await expect(connect(foreign)).rejects.toMatchObject({ code: 'STARTING' });
+    revokedAt.mockReturnValue(1);
+    await expect(connect(node)).rejects.toMatchObject({ code: 'STARTING' });
   });
 
   it('serves replicas of the same cluster and generation', async () => {

@@ -7,7 +7,6 @@
  */
 
 import { constants } from 'node:crypto';
-import type { TLSSocket } from 'node:tls';
 import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import { CA_SUCCESSOR_PATH, CaSuccessorInputSchema, CaSuccessorOutputSchema } from '@quorate/core/api/ca-rotation';
 import { LocalCertificatesSchema } from '@quorate/core/api/certificates';
@@ -69,9 +68,11 @@ import {
   closeWhenRevoked,
   createClientCertificateReader,
   enforceAccessRules,
+  hasValidCertificate,
   type PeerCheck,
   type ReadClientCertificate,
   readNodeReport,
+  requireNodeCertificate,
   requireSupportedPeer,
 } from './replica-access';
 import { addLifecycleRoutes, type LifecyclePorts } from './replica-lifecycle-routes';
@@ -148,13 +149,12 @@ export const createReplicaServer = async (serverDeps: ReplicaServerDeps): Promis
   addUpgradeRoutes(app.fastify, {
     tunnel: (request, signal) => getReplicaPort(deps).tunnel(authenticatePeer(request, deps), signal),
     link: (request) => {
-      const { certificate, identity } = deps.readClientCertificate(request.raw.socket as TLSSocket);
-      if (certificate === null)
-        throw new AppError('UNAUTHENTICATED', { message: 'this endpoint requires a node certificate' });
-      const acceptLink = getNodesPort(deps).link({ certificate, identity });
+      const client = requireNodeCertificate(request, deps);
+      const acceptLink = getNodesPort(deps).link(client);
       app.markAuthenticated(request);
       return acceptLink;
     },
+    mayWait: (request) => !app.closing.aborted && hasValidCertificate(request, deps),
     relayedLink: ({ headers }) => getNodesPort(deps).relayedLink(String(headers[RELAYED_LINK_HEADER])),
   });
   return createTcpServer(app, { isTls: true, routes });

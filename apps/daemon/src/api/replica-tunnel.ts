@@ -5,7 +5,8 @@
 import { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { AppError } from '@quorate/core/errors/app-error';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { TUNNEL_PATH, TUNNEL_PROTOCOL } from '@quorate/core/join/wire';
 import { NODE_LINK_PATH, NODE_LINK_PROTOCOL, RELAYED_LINK_PATH } from '@quorate/core/nodes/node-wire';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
@@ -13,12 +14,16 @@ import { requestSignal } from './http/request-signal';
 
 /** The TCP keepalive delay, which releases the connection of a host that has disappeared. */
 const KEEP_ALIVE_MS = 20_000;
+/** How long a node's connection waits for a starting replica. The agent gives up after 10 seconds. */
+const STARTUP_WAIT = { maxMs: 7_000, pollMs: 200 };
 
 type UpgradeHandlers = {
   /** Authorizes a standby and opens a connection to the local etcd. */
   readonly tunnel: (request: FastifyRequest, signal: AbortSignal) => Promise<Duplex>;
   /** Authorizes a node and returns the function that takes over its socket. Throws if the node is rejected. */
   readonly link: (request: FastifyRequest) => (socket: Duplex) => void;
+  /** Returns true if a node that connects too early may keep its connection until the replica has started. */
+  readonly mayWait: (request: FastifyRequest) => boolean;
   /** Like `link`, for the node that a replica names. */
   readonly relayedLink: (request: FastifyRequest) => (socket: Duplex) => void;
 };
@@ -64,8 +69,16 @@ export const addUpgradeRoutes = (fastify: FastifyInstance, handlers: UpgradeHand
     }
   });
   fastify.get(NODE_LINK_PATH, { config: { accessRule: 'node' } }, async (request, reply) => {
-    const acceptLink = handlers.link(request);
-    acceptLink(switchProtocol(NODE_LINK_PROTOCOL, reply));
+    // Rejected nodes would all repeat their TLS handshakes just when their HA leases must be renewed.
+    for (const untilMs = performance.now() + STARTUP_WAIT.maxMs; ; ) {
+      try {
+        const acceptLink = handlers.link(request);
+        return acceptLink(switchProtocol(NODE_LINK_PROTOCOL, reply));
+      } catch (error) {
+        if (!isAppError(error, 'STARTING') || performance.now() > untilMs || !handlers.mayWait(request)) throw error;
+      }
+      await sleep(STARTUP_WAIT.pollMs);
+    }
   });
   fastify.get(RELAYED_LINK_PATH, { config: { accessRule: 'member' } }, async (request, reply) => {
     const acceptLink = handlers.relayedLink(request);

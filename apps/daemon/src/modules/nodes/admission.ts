@@ -10,10 +10,10 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { evaluateArchitecture } from '@quorate/core/join/architecture';
 import type { NodeJoinRequest, NodeJoinResponse } from '@quorate/core/nodes/node-wire';
 import { suspensionUnknownError } from '@quorate/kit/external-gate';
+import { memoizeByObject } from '@quorate/kit/memoize';
 import { createMutex } from '@quorate/kit/mutex';
 import { publicKeySha256 } from '@quorate/pki/chain';
 import { readCsr } from '@quorate/pki/csr';
-import { toPublicKeyPem } from '@quorate/pki/keys';
 import { createIssuer } from '@quorate/pki/leaf';
 import { nodeSerial, parseSubject } from '@quorate/pki/names';
 import type { PeerIdentity } from '@quorate/pki/types';
@@ -58,6 +58,11 @@ export type VerifyToken = JoinService['verifyNodeToken'];
 /** Returns the serial number that all certificates for a node's key share. */
 export const serialForKey = (publicKeyPem: string): string => nodeSerial(publicKeySha256(publicKeyPem));
 
+/** A node that waits for a starting replica is identified repeatedly, and exporting a key is slow. */
+const getPublicKeyPem = memoizeByObject(({ publicKey }: X509Certificate) =>
+  publicKey.export({ type: 'spki', format: 'pem' }).toString(),
+);
+
 /** Extracts the claimed identity from a client certificate. `checkCaller` decides whether to accept it. */
 export const identifyCaller = (
   { generation, generationSinceMs }: Pick<ServiceContext, 'generation' | 'generationSinceMs'>,
@@ -71,14 +76,14 @@ export const identifyCaller = (
       isCertified: true,
       needsNoRecord: true,
     };
-  const publicKeyPem = toPublicKeyPem(certificate.toString());
+  const publicKeyPem = getPublicKeyPem(certificate);
   const predatesGeneration =
     (identity?.generation ?? generation) < generation ||
     Date.parse(certificate.validFrom) + BACKDATE_MS < (generationSinceMs ?? 0);
   return {
     name: parseSubject(certificate).UID ?? '',
     publicKeyPem,
-    serialNumber: serialForKey(publicKeyPem),
+    serialNumber: identity === null ? serialForKey(publicKeyPem) : nodeSerial(identity.publicKeySha256),
     isCertified: identity?.kind === 'node',
     needsNoRecord: predatesGeneration,
   };

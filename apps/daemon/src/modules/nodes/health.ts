@@ -2,8 +2,9 @@
 import type { NodeHealth } from '@quorate/core/health/health-view';
 import { findNetworkFaults, type NetworkFault, respondsToPings } from '@quorate/core/nodes/network-faults';
 import { runLoop } from '@quorate/kit/loop';
+import { memoizeByObject } from '@quorate/kit/memoize';
 import type { ServiceContext } from '../../platform/context';
-import type { KnownNodes } from '../resources/definitions/node';
+import type { KnownNodes, NodeRecord } from '../resources/definitions/node';
 import { createVmsStore } from '../resources/definitions/vm';
 import { toNodeInfoWithTrust } from './info';
 
@@ -22,6 +23,8 @@ export const startNodeHealth = (context: NodeHealthContext, getKnown: () => Know
   const { logger, resources, signal } = context;
   const listNodes = () => [...(getKnown()?.records.values() ?? [])].map(({ value }) => value);
   const hasSilentNode = () => listNodes().some(({ isAlive }) => !isAlive);
+  /** The loop runs after each change of any node. */
+  const getNodeInfo = memoizeByObject((record: NodeRecord) => toNodeInfoWithTrust(record, context.generation));
   const run = async (runSignal: AbortSignal): Promise<void> => {
     if (getKnown() === null) return;
     const vms = hasSilentNode() ? await createVmsStore(resources).read(runSignal) : null;
@@ -30,7 +33,7 @@ export const startNodeHealth = (context: NodeHealthContext, getKnown: () => Know
         .filter(({ value }) => value.node === node && value.desired === 'running')
         .sort((a, b) => (a.name < b.name ? -1 : 1))
         .map(({ name, value }) => ({ name, ha: value.spec.ha }));
-    const nodes = listNodes().map((node) => toNodeInfoWithTrust(node, context.generation));
+    const nodes = listNodes().map(getNodeInfo);
     context.setNodeHealth(
       listNodes().map(({ name, isAlive, isDrained, sinceMs, joinedAtMs, facts }) => ({
         name,

@@ -1,4 +1,5 @@
 /** The in-memory copy of the records under one prefix, decoded once, sorted by name and indexed. */
+import { setImmediate } from 'node:timers/promises';
 import type { KeyValue } from '@quorate/etcd/api';
 import type { PrefixCopy } from './shared-watch';
 
@@ -15,6 +16,9 @@ type CopyOptions<T, Index extends string> = {
   /** Called after each change has been applied. It must not throw. */
   readonly onChange: (change: Change<T>) => void;
 };
+
+/** Decoding 10,000 VMs takes seconds, so a full load lets other work, such as lease renewals, run in between. */
+const RECORDS_PER_TURN = 50;
 
 /** Creates an empty copy, which the shared watch fills. Callers must not modify the entries. */
 export const createIndexedCopy = <T extends Entry, Index extends string>(options: CopyOptions<T, Index>) => {
@@ -35,9 +39,10 @@ export const createIndexedCopy = <T extends Entry, Index extends string>(options
       for (const key of keysOf(after)) index.set(key, (index.get(key) ?? new Set<T>()).add(after as T));
     }
   };
-  const update = (name: string, kv: KeyValue | null): Change<T> => {
-    const change = { name, before: byName.get(name), after: (kv && decode(kv, name)) ?? undefined };
-    if (kv !== null && change.after === undefined) unreadable.add(name);
+  /** `entry` is null for an unreadable record, and undefined for a deleted one. */
+  const update = (name: string, entry: T | null | undefined): Change<T> => {
+    const change = { name, before: byName.get(name), after: entry ?? undefined };
+    if (entry === null) unreadable.add(name);
     else unreadable.delete(name);
     if (change.after === undefined) byName.delete(name);
     else byName.set(name, change.after);
@@ -51,13 +56,20 @@ export const createIndexedCopy = <T extends Entry, Index extends string>(options
 
   const source: PrefixCopy = {
     prefix,
-    apply: ({ kind, kv }) => onChange(update(nameOf(kv), kind === 'put' ? kv : null)),
-    reset: (kvs) => {
+    apply: ({ kind, kv }) => onChange(update(nameOf(kv), kind === 'put' ? decode(kv, nameOf(kv)) : undefined)),
+    prepareReset: async (kvs) => {
       const present = new Set(kvs.map(nameOf));
       const deleted = [...byName.keys(), ...unreadable].filter((name) => !present.has(name));
       const written = kvs.filter((kv) => byName.get(nameOf(kv))?.modRevision !== kv.modRevision);
-      const changes = [...deleted.map((name) => update(name, null)), ...written.map((kv) => update(nameOf(kv), kv))];
-      for (const change of changes) onChange(change);
+      const entries = new Map<string, T | null | undefined>(deleted.map((name) => [name, undefined]));
+      for (const kv of written) {
+        entries.set(nameOf(kv), decode(kv, nameOf(kv)));
+        if (entries.size % RECORDS_PER_TURN === 0) await setImmediate();
+      }
+      return () => {
+        const changes = [...entries].map(([name, entry]) => update(name, entry));
+        for (const change of changes) onChange(change);
+      };
     },
   };
   return {

@@ -1,10 +1,12 @@
 // Tests the generic resource store against real etcd.
 
-import type { EtcdClient } from '@quorate/etcd/api';
+import { setImmediate } from 'node:timers/promises';
+import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { keysForResource, keysForStatus } from '../store/keys';
 import type { Txn } from '../store/txn';
+import { createIndexedCopy } from './indexed-copy';
 import type { ResourceStatus } from './resource-status';
 import { buildItem, openItemStore, putRaw } from './testing/test-resources';
 
@@ -78,6 +80,19 @@ describe('the cache', () => {
       ['new', undefined, 1],
       ['later', undefined, 1],
     ]);
+  });
+
+  it('lets other work run while it decodes many records, and shows none of them before the end', async () => {
+    const names = Array.from({ length: 120 }, (_, index) => `item-${index}`);
+    const kvs = names.map((key) => ({ key, modRevision: 1n }) as KeyValue);
+    const decode = vi.fn(({ modRevision }: KeyValue, name: string) => ({ name, modRevision }));
+    const copy = createIndexedCopy({ prefix: '', decode, indexes: {}, onChange: () => undefined });
+    const decodedInFirstTurn = setImmediate().then(() => decode.mock.calls.length);
+    const reset = await copy.source.prepareReset(kvs);
+    expect(await decodedInFirstTurn).toBeLessThan(names.length);
+    expect(copy.all()).toEqual([]);
+    reset();
+    expect(namesOf(copy.all())).toEqual(names.toSorted());
   });
 
   it('lists an unreadable record separately until it is replaced', async () => {

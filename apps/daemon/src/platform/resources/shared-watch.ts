@@ -25,8 +25,8 @@ export type SharedWatchDeps = {
 /** The receiver of the keys under one prefix. */
 export type PrefixCopy = {
   readonly prefix: string;
-  /** Replaces all keys. */
-  readonly reset: (kvs: readonly KeyValue[]) => void;
+  /** Decodes all keys, and returns the function that replaces the copy with them. Nothing is applied in between. */
+  readonly prepareReset: (kvs: readonly KeyValue[]) => Promise<() => void>;
   readonly apply: (event: WatchEvent) => void;
 };
 type Subscription = {
@@ -172,7 +172,8 @@ const load = (etcd: SharedWatchDeps['etcd'], subscription: Subscription, signal?
     subscription.buffered = buffered;
     try {
       const { kvs, revision } = await readAllWithRevision(etcd, { prefix: copy.prefix, pageSize: PAGE_SIZE, signal });
-      copy.reset(kvs);
+      const reset = await copy.prepareReset(kvs);
+      reset();
       subscription.loadedAt = revision;
     } finally {
       subscription.buffered = null;
