@@ -5,7 +5,7 @@
  * current user, and qcow2 calls `fallocate` for ordinary writes. `root_squash` rules out `chown`. On NFS 4.2, a disk is
  * therefore writable, but not readable, for other users, in a directory that only its owner can enter.
  */
-import { constants, readFileSync } from 'node:fs';
+import { constants } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import {
@@ -16,7 +16,7 @@ import {
 } from '@quorate/core/nodes/pool-file-system';
 import type { Volume } from '@quorate/core/vms/vm';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { chmod, lstat, nullUnlessHung, open, readdir, stat } from '@quorate/kit/isolated-fs';
+import { chmod, lstat, nullUnlessHung, open, readdir, readFile, stat } from '@quorate/kit/isolated-fs';
 import { readKernelFile } from '@quorate/kit/kernel-file';
 
 /** `source` is what was mounted, such as "nas:/srv/vms". */
@@ -103,7 +103,7 @@ export const readMount = async (dir: string): Promise<Mount> => {
   // This is the encoding of makedev(3).
   const device = `${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 12) & 0xfff00)}`;
   const recoversLostLocks = readKernelFile('/sys/module/nfs/parameters/recover_lost_locks').trim() === 'Y';
-  return findMount(readFileSync('/proc/self/mountinfo', 'utf8'), { dir, device, recoversLostLocks });
+  return findMount(await readFile('/proc/self/mountinfo', 'utf8'), { dir, device, recoversLostLocks });
 };
 
 /**
