@@ -251,7 +251,8 @@ describe('the restored data', () => {
     });
     const leased = await take();
     expect(failed(await verify(join(directory, leased.name)))).toEqual([]);
-    await etcd.client.leaseRevoke(lease);
+    // The lease may have expired by now.
+    await etcd.client.leaseRevoke(lease).catch(() => undefined);
   });
 });
 
