@@ -39,7 +39,18 @@ export type FailoverPage = {
   readonly failOver: (failedReplica: Replica, fault: Fault) => Promise<void>;
 };
 
+const socketsByPage = new WeakMap<Page, WebSocket[]>();
+
+/** Returns a list that receives the page's WebSockets. A page that returns to a replica reuses an open connection. */
+const trackSockets = (page: Page): readonly WebSocket[] => {
+  const sockets = socketsByPage.get(page) ?? [];
+  if (!socketsByPage.has(page)) page.on('websocket', (socket) => sockets.push(socket));
+  socketsByPage.set(page, sockets);
+  return sockets;
+};
+
 export const createFailoverPage = (page: Page, cluster: Cluster): FailoverPage => {
+  const sockets = trackSockets(page);
   const banner = page.getByRole('status').filter({ hasText: /Now connected to|Connected to .* again/ });
   const { streamStatus } = createDashboardPage(page);
   const expectFailoverFrom: FailoverPage['expectFailoverFrom'] = async (
@@ -73,10 +84,11 @@ export const createFailoverPage = (page: Page, cluster: Cluster): FailoverPage =
       };
       const onSocket = (socket: WebSocket): void => {
         if (new URL(socket.url()).host === new URL(failedReplica.publicUrl).host) return;
-        socket.once('framereceived', () => {
-          firstResponseMs.stream ??= performance.now() - startMs;
+        socket.on('framereceived', ({ payload }) => {
+          if (String(payload).includes('"type":"open"')) firstResponseMs.stream ??= performance.now() - startMs;
         });
       };
+      for (const socket of sockets) onSocket(socket);
       page.on('response', onResponse).on('websocket', onSocket);
       try {
         const injection = Promise.resolve(inject());
