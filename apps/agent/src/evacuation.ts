@@ -58,6 +58,16 @@ const evacuate = async (deps: EvacuationDeps): Promise<void> => {
   const signal = withTimeout(stop, TIMEOUT_MS);
   const isMigrating = async (): Promise<boolean> =>
     (await callReplica(migrationRequests.checkEvacuation, {}, withTimeout(signal, RESPONSE_TIMEOUT_MS))).isMigrating;
+  /** Planning can take long. Other requests show in the meantime whether the cluster still has quorum. */
+  const plan = async () => {
+    const planned = new AbortController();
+    const planning = withTimeout(AbortSignal.any([signal, planned.signal]), PLANNING_TIMEOUT_MS);
+    const requireResponses = async (): Promise<never> => {
+      for (;;) await clock.sleep(POLL_MS, planning).then(isMigrating);
+    };
+    const request = callReplica(migrationRequests.evacuate, {}, planning);
+    return Promise.race([request, requireResponses()]).finally(() => planned.abort());
+  };
   const migrate = async (): Promise<void> => {
     const announced = deps.announce(withTimeout(signal, RESPONSE_TIMEOUT_MS));
     // An empty host does not wait, because the replicas are already off at the end of a cluster shutdown.
@@ -65,12 +75,7 @@ const evacuate = async (deps: EvacuationDeps): Promise<void> => {
     logger.info({ vms: countRunningVms() }, 'migrating the VMs, because the host is shutting down');
     await announced;
     for (let round = 0; round < MAX_ROUNDS && countRunningVms() > 0; round++) {
-      const { canProgress } = await callReplica(
-        migrationRequests.evacuate,
-        {},
-        withTimeout(signal, PLANNING_TIMEOUT_MS),
-      );
-      if (!canProgress) break;
+      if (!(await plan()).canProgress) break;
       do await clock.sleep(POLL_MS, signal);
       while (await isMigrating());
     }
