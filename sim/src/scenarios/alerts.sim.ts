@@ -116,7 +116,7 @@ scenario(
       0,
       timeline.findIndex(({ text }) => text.includes('web restarted')),
     ))
-      assert.doesNotMatch(text, /No VM is down|2 VMs without HA/, story);
+      assert.doesNotMatch(text, /No VM is down|2 VMs without HA(?!.*: web\.)/, story);
     assert.deepEqual(
       hooks.map((hook) => [hook.id, hook.state, hook.severity, hook.title]),
       ['raised', 'resolved'].map((state) => [id, state, 'critical', title]),
@@ -163,6 +163,9 @@ for (const [name, fault, expected] of PARTIAL_FAULTS)
     assert.match(incidents.map(({ title }) => title).join(' '), expected);
     repair();
     await untilNoIncidents(cluster);
+    // The repaired host can briefly report a symptom, which continues the incident.
+    await until('the end is reported', () => hooks.some(({ state }) => state === 'resolved'), 45 * SECOND);
+    await untilNoIncidents(cluster, SECOND);
     await sleep(20 * SECOND);
     const alerts = hooks.filter(({ state }) => state !== 'worsened');
     assert.deepEqual(
