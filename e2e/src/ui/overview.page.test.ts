@@ -11,7 +11,9 @@ const WAIT = { timeout: 60_000 };
 
 test.describe('the overview', () => {
   test.describe.configure({ mode: 'serial' });
-  test.use({ replicaOptions: { replicas: 3, runsVms: true }, viewport: { width: 1440, height: 900 } });
+  // Only a host with the host service has an init process, by which the agent notices a reboot and starts its VMs again.
+  const replicaOptions = { replicas: 3, runsVms: true, hasHostService: true };
+  test.use({ replicaOptions, viewport: { width: 1440, height: 900 } });
 
   test('leads from the first steps to Protect, and does not show them again', async ({ page, replica }) => {
     const checklist = page.getByRole('region', { name: 'First steps' });
