@@ -16,6 +16,7 @@ const PROCEDURES = {
   blockdev_getsize64: 63,
   mount_vfs: 75,
   debug: 76,
+  realpath: 163,
   readlink: 168,
   vfs_type: 198,
   pread: 207,

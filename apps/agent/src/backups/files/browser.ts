@@ -53,7 +53,8 @@ export const createBrowser = (files: GuestFiles) => {
     read: async (apiPath: string, signal: AbortSignal): Promise<Readable> => {
       const path = parseGuestPath(apiPath);
       const stat = path.length === 0 ? null : await files.stat(path, signal);
-      if (stat?.type === 'file') return Readable.from(files.read(path, stat.sizeBytes, signal), { objectMode: false });
+      if (stat?.type === 'file')
+        return Readable.from(files.read(path, { offset: 0, length: stat.sizeBytes }, signal), { objectMode: false });
       if (stat?.type !== 'directory')
         throw new AppError('INVALID_INPUT', {
           message: 'only a regular file, a directory or one file system can be downloaded',

@@ -63,6 +63,12 @@ for device in sda1 sda2 sda3 sda4 sda5 data/home; do
   seq 300000 >/tmp/$device/numbers
   echo old >/tmp/$device/replaced
 done
+for part in 1 2 3 4; do
+  mkdir /tmp/sda$part/log
+  printf start >/tmp/sda$part/log/sparse
+  truncate -s 12M /tmp/sda$part/log/sparse
+  printf end >>/tmp/sda$part/log/sparse
+done
 for part in 1 2; do fallocate -l 1M /tmp/sda$part/preallocated; done
 btrfs subvolume create /tmp/sda3/home
 btrfs subvolume create /tmp/sda3/default
@@ -153,6 +159,12 @@ describe.skipIf(installedQemu === null || findAppliance(testPath()) === null)('f
     expect(String(await read('/disk0p3/home/note'))).toBe('inside\n');
     for (const name of ['disk0p2', 'disk0p1'])
       expect((await read(`/${name}/preallocated`)).equals(Buffer.alloc(MIB)), name).toBe(true);
+    const sparse = Buffer.concat([Buffer.concat([Buffer.from('start')], 12 * MIB), Buffer.from('end')]);
+    for (const name of ['disk0p1', 'disk0p2', 'disk0p3', 'disk0p4']) {
+      const log = await read(`/${name}/log`);
+      expect(log.length, name).toBeLessThan(MIB);
+      expect(execFileSync('tar', ['-xO'], { input: log, maxBuffer: 16 * MIB }).equals(sparse), name).toBe(true);
+    }
 
     const first = await list('/disk0p1/many');
     const second = await list('/disk0p1/many', first.nextCursor ?? '');

@@ -9,6 +9,7 @@ import { createMutex } from '@quorate/kit/mutex';
 import { type Decoder, type Guestfsd, GuestfsError } from '@quorate/qemu/guestfs/daemon-client';
 import { isFileName, toPrintable } from './guest-names';
 import { findFileSystems, MOUNT_OPTIONS, toReadError } from './probe';
+import { type Extent, readSparseMap } from './sparse-map';
 
 /** The name of a file system, followed by the names in it. All are byte strings. */
 export type GuestPath = readonly string[];
@@ -19,6 +20,8 @@ export type GuestStat = {
   readonly uid: number;
   readonly gid: number;
   readonly sizeBytes: number;
+  /** The space that the file takes. It is less than `sizeBytes` for a sparse file. */
+  readonly allocatedBytes: number;
   readonly modifiedSeconds: number;
 };
 /** `name` and `linkTarget` are byte strings. */
@@ -39,6 +42,7 @@ const MAX_SORTED_NAMES = 50_000;
 const MAX_LINK_BYTES = 4_096;
 const READ_BYTES = 2 ** 20;
 const STAT_FIELD_COUNT = 22;
+const STAT_BLOCK_BYTES = 512;
 const TYPES: ReadonlyMap<number, GuestStat['type']> = new Map([
   [constants.S_IFREG, 'file'],
   [constants.S_IFDIR, 'directory'],
@@ -56,7 +60,8 @@ const decodeStat = (reply: Decoder): GuestStat => {
   const get = (index: number): number => Math.min(Math.max(0, fields[index] ?? 0), Number.MAX_SAFE_INTEGER);
   const type = fields[1] === -1 ? 'unreadable' : (TYPES.get(get(2) & constants.S_IFMT) ?? 'special');
   const sizeBytes = type === 'file' ? get(7) : 0;
-  return { type, mode: get(2) & 0o7777, uid: get(4), gid: get(5), sizeBytes, modifiedSeconds: get(12) };
+  const allocatedBytes = get(9) * STAT_BLOCK_BYTES;
+  return { type, mode: get(2) & 0o7777, uid: get(4), gid: get(5), sizeBytes, allocatedBytes, modifiedSeconds: get(12) };
 };
 
 const toNames = (text: string): Names => {
@@ -158,10 +163,14 @@ export const openGuestFiles = async (source: Source) => {
         }
         return entries;
       }),
-    /** Yields exactly `sizeBytes` bytes of a regular file, or throws. */
-    read: async function* (path: GuestPath, sizeBytes: number, signal: AbortSignal): AsyncGenerator<Buffer> {
-      for (let offset = 0; offset < sizeBytes; ) {
-        const count = Math.min(READ_BYTES, sizeBytes - offset);
+    /** Returns the result of `readSparseMap`. */
+    mapData: (path: GuestPath, sizeBytes: number, signal: AbortSignal): Promise<Extent[] | null> =>
+      run(path, signal, (file) => readSparseMap(guestfsd, file, sizeBytes)),
+    /** Yields exactly this extent of a regular file, or throws. */
+    read: async function* (path: GuestPath, extent: Extent, signal: AbortSignal): AsyncGenerator<Buffer> {
+      const end = extent.offset + extent.length;
+      for (let { offset } = extent; offset < end; ) {
+        const count = Math.min(READ_BYTES, end - offset);
         const position = BigInt(offset);
         const bytes = await run(path, signal, async (file) =>
           (await guestfsd.call('pread', file, count, position)).bytes(),
