@@ -196,6 +196,70 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backup w
     });
   });
 
+  describe('an excluded disk', () => {
+    it('is named by the backup, is empty in a copy, and keeps its data in place', { timeout: 180_000 }, async () => {
+      await createVm('media');
+      await outputOf('vm disk create media 6M --pool slow --serial FILMS --no-backup');
+      await outputOf('vm disk create media 2M');
+      for (const slot of [1, 2]) await writePattern('media', slot, slot);
+      expect(await errorOf('vm disk set media 0 --no-backup')).toContain("it is the VM's system disk");
+      await outputOf('vm disk set media 1 --iops 500');
+      expect(await outputOf('vm show media')).toContain('not backed up');
+
+      const backup: VmBackup = await jsonOf('backup create media --node n1 --pool vault');
+      expect(backup).toMatchObject({
+        excludedDisks: [{ slot: 1, sizeBytes: 6 * MIB }],
+        verification: { outcome: 'passed', message: expect.stringContaining('the backup excludes disk 1 (6') },
+      });
+      expect(await outputOf(`backup show ${backup.id}`)).toMatch(/Excluded:? +disk 1/);
+
+      expect(await errorOf(`restore ${backup.id} --name twin`)).toMatch(/Disk 1 .* is created empty in pool slow/);
+      await outputOf('vm wait --restore twin');
+      expect((await getStatus('twin')).disks).toMatchObject([
+        { slot: 0 },
+        { slot: 1, sizeBytes: 6 * MIB, serial: 'FILMS', backup: false },
+        { slot: 2, sizeBytes: 2 * MIB },
+      ]);
+      expect([await hasPattern('twin', 1, 0), await hasPattern('twin', 2, 2)]).toEqual([true, true]);
+
+      // The backup decides what a restore keeps, and not the current setting.
+      await outputOf('vm disk set media 1 --backup');
+      const path = await getDiskPath('media', 1);
+      for (const slot of [1, 2]) await writePattern('media', slot, 9);
+      expect(await errorOf(`restore ${backup.id} --in-place --yes`)).toMatch(/Disk 1 .* keeps its current data/);
+      await outputOf('vm wait --restore media');
+      await expect.poll(() => listDiskFiles('media'), POLL).toHaveLength(3);
+      expect((await getStatus('media')).disks.map(({ backup }) => backup)).toEqual([undefined, undefined, undefined]);
+      expect(await getDiskPath('media', 1)).toBe(path);
+      expect([await hasPattern('media', 1, 9), await hasPattern('media', 2, 2)]).toEqual([true, true]);
+
+      await outputOf('vm disk detach media 1');
+      await outputOf('vm disk delete media 1 --yes');
+      expect(await errorOf(`restore ${backup.id} --in-place --yes --copy-first`)).toContain('is created empty');
+      expect([await hasPattern('media', 1, 0), await hasPattern('media', 2, 2)]).toEqual([true, true]);
+      await outputOf('vm delete media twin --yes');
+    });
+
+    it('follows a manifest in both directions', async () => {
+      const apply = async (data: object) => {
+        const disks = [{ pool: 'fast' }, { size: '1MiB', ...data }];
+        const spec = { image: 'tiny', memory: '16MiB', powerState: 'stopped', disks };
+        const path = join(root, 'cache.yaml');
+        writeFileSync(
+          path,
+          JSON.stringify({ apiVersion: 'quorate/v1', kind: 'VM', metadata: { name: 'cache' }, spec }),
+        );
+        await outputOf(`apply -f ${path} --wait`);
+        expect((await quorate(`apply --diff -f ${path}`)).status).toBe(0);
+        return (await getVm('cache')).spec.disks[1]?.backup;
+      };
+      expect(await apply({ backup: false })).toBe(false);
+      expect(await apply({ backup: true })).toBeUndefined();
+      expect(await apply({ backup: false })).toBe(false);
+      await outputOf('vm delete cache --yes');
+    });
+  });
+
   describe('restore in place', () => {
     it('replaces a corrupt disk, keeps the identity and settings, and deletes the old volume', async () => {
       await createVm('web');

@@ -91,6 +91,21 @@ describe.skipIf(installedQemu === null || installedRestic === null)('VM backups'
   it('stores the disks as of the start, and then reads only the changes', testIncrements(VERSION_2));
   it('is incremental with SATA disks', EXTENDED, testIncrements({ ...VERSION_2, profile: 'windows' }));
 
+  it('keeps tracking a disk while it is excluded, and reads all of it if no backup has it', MANY_BACKUPS, async () => {
+    const node = await openBackupNode();
+    const { vm, write, backUpAndCompare } = await boot(node);
+    const exclude = () => node.backUp(vm, { excludedSlots: [1] });
+    expect((await exclude()).files.map(({ name }) => name)).toEqual(['disk0.raw']);
+    expect(await backUpAndCompare()).toMatchObject({ isIncremental: false });
+
+    await write(2, 0, MIB);
+    expect(await exclude()).toMatchObject({ isIncremental: true, readBytes: 0 });
+    await write(3, 8 * MIB, MIB);
+    await node.call(vmCalls.stop, { ...vm, isForced: false, waitMs: 30_000 });
+    expect(await exclude()).toMatchObject({ isIncremental: true, readBytes: 0, wasRunning: false });
+    expect(await backUpAndCompare()).toMatchObject({ isIncremental: true, readBytes: 2 * MIB });
+  });
+
   it('survives a pause and a reset, which move the disks between threads', EXTENDED, async () => {
     const { vm, terminal, backUpAndCompare } = await boot(await openBackupNode());
     const during = async () => {

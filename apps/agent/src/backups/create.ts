@@ -6,7 +6,7 @@ import { formatBytes } from '@quorate/core/text/format';
 import { BACKUP_FILES, type BackupFile, type backupCalls, backupDiskFile } from '@quorate/core/vm-backups/backup-calls';
 import type { RepositoryDestination } from '@quorate/core/vm-backups/repository-calls';
 import { listFirmwareKinds } from '@quorate/core/vms/firmware';
-import { getAttachedDisks, getAttachedSlots } from '@quorate/core/vms/vm-disks';
+import { getAttachedDisks, getAttachedSlots, withoutSlots } from '@quorate/core/vms/vm-disks';
 import type { SnapshotWriter } from '@quorate/restic/snapshot-writer';
 import type * as z from 'zod';
 import type { CallContext } from '../context';
@@ -44,8 +44,8 @@ const writeSnapshot = async (
   { vm, writer, ...input }: Input & { readonly vm: LockedVm; readonly writer: SnapshotWriter },
   { signal, progress }: CallContext,
 ): Promise<Result> => {
-  const { spec } = vm;
-  if (!isDeepStrictEqual(new Set(input.slots), new Set(getAttachedSlots(spec))))
+  const spec = withoutSlots(vm.spec, input.excludedSlots ?? []);
+  if (!isDeepStrictEqual(new Set(input.slots), new Set(getAttachedSlots(vm.spec))))
     throw new AppError('CONFLICT', {
       message: `the disks of VM ${spec.name} changed while the backup was starting`,
       data: { isFinal: false },
@@ -73,7 +73,8 @@ const writeSnapshot = async (
     await writer.addFile(BACKUP_FILES[kind], Buffer.concat([content], sizeBytes));
     files.push({ name: BACKUP_FILES[kind], sizeBytes });
   }
-  const request = { vm, destination: hashDestination(input.repository.destination), isFull: input.isFull };
+  const destination = hashDestination(input.repository.destination);
+  const request = { vm: { ...vm, spec }, destination, isFull: input.isFull };
   return withCapture({ ...context, signal }, request, async (capture) => {
     const disks = [];
     for (const disk of getAttachedDisks(spec))

@@ -13,7 +13,8 @@ import {
   MAX_BOOT_TEST_OUTPUT_CHARS,
 } from '@quorate/core/vm-backups/backup-calls';
 import { isDataLoss, PackIdsSchema } from '@quorate/core/vm-backups/repository-calls';
-import type { VmDisk, VmSpec, Volume } from '@quorate/core/vms/vm';
+import type { VmSpec, Volume } from '@quorate/core/vms/vm';
+import type { SlottedDisk } from '@quorate/core/vms/vm-disks';
 import { getDiskBootOrder, getVmSettings } from '@quorate/core/vms/vm-settings';
 import { ignoreMissing } from '@quorate/kit/atomic-file';
 import { warnAndContinue } from '@quorate/kit/failure-log';
@@ -33,7 +34,7 @@ import { type BackupServer, serveBackup } from './serve';
 
 type Input = z.output<typeof backupCalls.verify.input>;
 type Result = z.input<typeof backupCalls.verify.output>;
-type TestVm = Pick<Input, 'maxBytes' | 'pool'> & {
+type TestVm = Pick<Input, 'emptyDisks' | 'maxBytes' | 'pool'> & {
   readonly spec: VmSpec;
   /** The working directory of QEMU. Its NBD socket has an export with the name of each disk's volume. */
   readonly dir: string;
@@ -73,12 +74,15 @@ export const verifyBackup = async (context: BackupContext, input: Input, call: C
     const file = files.find((entry) => entry.name === name);
     return file && ({ sizeBytes: file.sizeBytes, volume: { pool, name, format: 'qcow2' } } as const);
   };
-  const disks: VmDisk[] = [];
+  const disks: SlottedDisk[] = [];
   for (const disk of input.disks) {
     const found = findVolume(backupDiskFile(disk.slot));
     if (found === undefined) return failed(`the backup does not contain disk ${disk.slot}`);
     disks.push({ ...disk, ...found, image: null });
   }
+  for (const disk of input.emptyDisks ?? [])
+    disks.push({ ...disk, volume: { pool, name: backupDiskFile(disk.slot), format: 'qcow2' }, image: null });
+  disks.sort((a, b) => a.slot - b.slot);
   const firmwareVars = findVolume(BACKUP_FILES.firmwareVars)?.volume;
   const tpmState = findVolume(BACKUP_FILES.tpmState)?.volume;
   const spec = buildTestSpec(input, { disks, firmwareVars, tpmState });
@@ -189,9 +193,10 @@ export const bootTestVm = async (context: BackupContext, vm: TestVm, signal: Abo
   const { spec, dir, pool, maxBytes = Number.POSITIVE_INFINITY } = vm;
   const qemu = requireResources(context, spec);
   const getPath = ({ name }: Pick<Volume, 'name'>): string => join(dir, name);
-  for (const { volume, sizeBytes } of spec.disks) {
+  for (const { slot, volume, sizeBytes } of spec.disks) {
+    const isEmpty = vm.emptyDisks?.some((disk) => disk.slot === slot);
     // The relative path stays within the length limit of a socket address.
-    const base = { name: `nbd+unix:///${volume.name}?socket=${NBD_SOCKET}`, format: 'raw' };
+    const base = isEmpty ? null : { name: `nbd+unix:///${volume.name}?socket=${NBD_SOCKET}`, format: 'raw' };
     await pools.tool.create({ path: getPath(volume), format: 'qcow2', sizeBytes, base }, signal);
   }
   for (const [name, content] of vm.firmware)

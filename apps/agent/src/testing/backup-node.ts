@@ -20,6 +20,7 @@ type BackupOptions = {
   /** The name of the repository. */
   readonly to?: string;
   readonly isFull?: boolean;
+  readonly excludedSlots?: number[];
   /** Runs after the backup's point in time, and before any disk is read. */
   readonly during?: () => Promise<unknown>;
   readonly signal?: AbortSignal;
@@ -64,7 +65,7 @@ export const openBackupNode = async (guest: Partial<Pick<GuestAgent, 'whileFroze
   const initialized = new Set<string>();
 
   const backUp = async ({ spec }: { readonly spec: VmSpec }, options: BackupOptions = {}) => {
-    const { to: name = 'repository', isFull, during, signal } = options;
+    const { to: name = 'repository', isFull, excludedSlots, during, signal } = options;
     const repository = {
       destination: { kind: 'pool', pool: testVolume(name).pool, name },
       password: 'p'.repeat(43),
@@ -73,7 +74,7 @@ export const openBackupNode = async (guest: Partial<Pick<GuestAgent, 'whileFroze
     initialized.add(name);
     beforeFirstDisk = during;
     const metadata = { manifest: '{}', timeMs: Date.now(), tags: [] };
-    const input = { ...metadata, id: spec.id, repository, slots: getAttachedSlots(spec), isFull };
+    const input = { ...metadata, id: spec.id, repository, slots: getAttachedSlots(spec), excludedSlots, isFull };
     return { ...(await node.call(backupCalls.create, input, signal)), repository };
   };
   /** Restores one file of a backup, and returns the path of the new volume. */

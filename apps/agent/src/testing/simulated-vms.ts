@@ -1,8 +1,8 @@
 /** The VMs of a simulated node. They start instantly and have no QEMU, but HA VMs hold claims like real ones. */
 import { randomUUID } from 'node:crypto';
-import { toChangeError } from '@quorate/core/vms/change-result';
+import { type ChangeResult, toChangeError } from '@quorate/core/vms/change-result';
 import { chooseSignedVm, type SignedVm } from '@quorate/core/vms/signed-vm';
-import { type ChangeResult, hasProcess, type ProcessState, type VmSpec, type VmStatus } from '@quorate/core/vms/vm';
+import { hasProcess, type ProcessState, type VmSpec, type VmStatus } from '@quorate/core/vms/vm';
 import { type DesiredVm, vmCalls, vmRequests } from '@quorate/core/vms/vm-calls';
 import type { Launcher } from '@quorate/qemu/launcher';
 import { createClaimService } from '../claims';

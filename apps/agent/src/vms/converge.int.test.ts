@@ -2,7 +2,8 @@
 // powers off, and I ignores the power button.
 
 import { AppError } from '@quorate/core/errors/app-error';
-import type { DesiredPower, VmSpec } from '@quorate/core/vms/vm';
+import type { DesiredPower } from '@quorate/core/vms/change-result';
+import type { VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';

@@ -4,8 +4,8 @@
  */
 
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import type { ChangeResult } from '@quorate/core/vms/change-result';
 import { toChangeError } from '@quorate/core/vms/change-result';
-import type { ChangeResult } from '@quorate/core/vms/vm';
 import type { DesiredVm } from '@quorate/core/vms/vm-calls';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { withQemuOutput } from './active-run';

@@ -4,10 +4,11 @@
  */
 import { mkdir, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ChangeResultSchema } from '@quorate/core/vms/change-result';
 import { MigrationMarkSchema } from '@quorate/core/vms/migration-calls';
 import { NetworkBackendSchema } from '@quorate/core/vms/network-backend';
 import { SignedVmSchema } from '@quorate/core/vms/signed-vm';
-import { ChangeResultSchema, PROCESS_STATES, VmIdSchema, VmIsoSchema, VmSpecSchema } from '@quorate/core/vms/vm';
+import { PROCESS_STATES, VmIdSchema, VmIsoSchema, VmSpecSchema } from '@quorate/core/vms/vm';
 import { FencedSchema } from '@quorate/core/vms/vm-calls';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Logger } from '@quorate/kit/logger';

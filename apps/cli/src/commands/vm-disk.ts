@@ -18,8 +18,7 @@ import { getResource } from './resource-requests';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
-type DiskOptions = TaskOptions &
-  Pick<VmDisk, 'bus' | 'serial'> &
+type DiskOptions = TaskOptions & { readonly backup?: boolean } & Pick<VmDisk, 'bus' | 'serial'> &
   Partial<Record<'bandwidth' | 'iops' | 'image' | 'pool', string>>;
 
 const DISK_ARGUMENT = ['<disk>', 'slot of the disk, as shown by "quorate vm disk list"'] as const;
@@ -29,7 +28,9 @@ const withDiskOptions = (command: Command): Command =>
     .addOption(new Option('--bus <bus>', 'bus of the disk').choices(DiskBusSchema.options))
     .option('--serial <text>', 'serial number that the guest sees: up to 36 characters for SCSI, and otherwise 20')
     .option('--bandwidth <size>', 'limit for the bytes read and written per second, such as 100M, or "none"')
-    .option('--iops <n>', 'limit for the read and write operations per second, or "none"');
+    .option('--iops <n>', 'limit for the read and write operations per second, or "none"')
+    .option('--backup', 'include the disk in VM backups (default for a new disk)')
+    .option('--no-backup', 'exclude the disk from VM backups');
 
 /** Returns undefined if the option is missing, and null for "none". */
 const parseLimit = (text: string | undefined, parse: (text: string) => number): number | null | undefined => {
@@ -83,7 +84,7 @@ const createCommand: CommandFactory = (run) =>
         const { bytesPerSecond, iops } = parseLimits(options);
         const sizeBytes = size === undefined ? undefined : parseSize('disk size', size);
         const limits = { bytesPerSecond: bytesPerSecond ?? undefined, iops: iops ?? undefined };
-        const request = { name, sizeBytes, image, pool, bus, serial, limits };
+        const request = { name, sizeBytes, image, pool, bus, serial, limits, backup: options.backup };
         const input = validateInput(AddVmDiskInputSchema, request, 'vm disk create');
         const oldSlots = listVmDisks(await getResource(session, vmKind, name)).map(({ slot }) => slot);
         await runTask(session, {
@@ -119,18 +120,22 @@ const setCommand: CommandFactory = (run) =>
   withDiskOptions(
     defineVmChangeCommand(
       'set',
-      'Change the limits, bus or serial number of a disk. Only limits apply before the next start.',
-      ['quorate vm disk set web1 1 --bandwidth 100M --iops none', 'quorate vm disk set web1 0 --bus virtio'],
+      'Change the settings of a disk. A new bus or serial number applies at the next start.',
+      [
+        'quorate vm disk set web1 1 --bandwidth 100M --iops none',
+        'quorate vm disk set web1 0 --bus virtio',
+        'quorate vm disk set web1 2 --no-backup',
+      ],
     ),
   )
     .argument(...DISK_ARGUMENT)
     .action(
       run((session, options: DiskOptions, [name = '', slot = '']) => {
-        const changes = { bus: options.bus, serial: options.serial, ...parseLimits(options) };
+        const changes = { bus: options.bus, serial: options.serial, ...parseLimits(options), backup: options.backup };
         if (Object.values(changes).every((value) => value === undefined))
           throw new AppError('INVALID_INPUT', {
             message: 'no changes were specified',
-            hint: 'Specify --bandwidth, --iops, --bus or --serial.',
+            hint: 'Specify --bandwidth, --iops, --backup, --no-backup, --bus or --serial.',
           });
         const request = { name, disk: parseWholeNumber('disk', slot), ...changes };
         const input = validateInput(EditVmDiskInputSchema, request, 'vm disk set');

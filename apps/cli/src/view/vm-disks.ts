@@ -32,7 +32,7 @@ const formatDiskLine = (disk: ListedDisk): string =>
     `${disk.pool}/${disk.volume}`,
     disk.image && `from image ${disk.image}`,
     describeDiskLimits(disk),
-    (disk.isPending || !disk.isAttached) && describeDiskState(disk),
+    (disk.isPending || !disk.isAttached || disk.backup === false) && describeDiskState(disk),
   ]
     .filter(Boolean)
     .join(', ');

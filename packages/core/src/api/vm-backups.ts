@@ -1,5 +1,5 @@
 /**
- * API schemas for VM backups. A backup is a point-in-time copy of all of a VM's disks, and can be restored without the
+ * API schemas for VM backups. A backup is a point-in-time copy of a VM's disks, and can be restored without the
  * original VM or its image.
  */
 import * as z from 'zod';
@@ -95,6 +95,10 @@ export const VmBackupSchema = z.object({
   labels: z.record(z.string(), z.string()).describe('The labels that the VM had. A restored VM gets these labels.'),
   networks: z.array(z.string()).describe('The network of each NIC that the VM had.'),
   disks: z.array(z.object({ virtualBytes: z.number() })),
+  excludedDisks: z
+    .array(z.object({ slot: z.number().int(), sizeBytes: z.number() }))
+    .optional()
+    .describe('The attached disks whose data the backup does not contain. Absent if there are none.'),
   /** The result of the boot test, or null if the backup was never tested. */
   verification: VerificationSchema.nullable(),
   damage: BackupDamageSchema.nullable().describe('Set if the backup is corrupt. It then does not count as coverage.'),

@@ -30,12 +30,14 @@ export const VmDiskInfoSchema = z.object({
   /** The serial number that the guest sees. */
   serial: z.string().optional(),
   limits: DiskLimitsSchema.optional(),
+  backup: z.boolean().optional().describe('False if VM backups exclude the disk. Absent otherwise.'),
   /** True if the running guest does not have this attached disk yet, or has not released this unused disk yet. */
   isPending: z.boolean(),
 });
 export type VmDiskInfo = z.infer<typeof VmDiskInfoSchema>;
 
 const Bus = DiskBusSchema.optional();
+const Backup = z.boolean().optional();
 
 export const DiskRequestSchema = z.strictObject({
   sizeBytes: DiskBytesSchema.optional().describe(
@@ -48,6 +50,7 @@ export const DiskRequestSchema = z.strictObject({
     'Serial number that the guest sees: up to 36 characters for SCSI, and 20 for other buses. Default: `quorate-disk` and the slot.',
   ),
   limits: DiskLimitsSchema.strict().optional().describe('Limits for reads and writes together. Default: no limits.'),
+  backup: Backup.describe('Include the disk in VM backups. The system disk is always included. Default: true.'),
 });
 export type DiskRequest = z.output<typeof DiskRequestSchema>;
 
@@ -89,6 +92,7 @@ export const EditVmDiskInputSchema = VmDiskInputSchema.extend({
   iops: DiskLimitsSchema.shape.iops
     .nullable()
     .describe('Limit for the read and write operations per second. Use null to remove the limit.'),
+  backup: Backup.describe('Include the disk in future VM backups. The system disk is always included.'),
 });
 export type EditVmDiskInput = z.output<typeof EditVmDiskInputSchema>;
 

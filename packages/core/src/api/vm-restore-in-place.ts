@@ -18,11 +18,13 @@ export type RestoreInPlaceInput = z.output<typeof RestoreInPlaceInputSchema>;
 const DiskChangeSchema = z.object({
   slot: z.number().int(),
   action: z
-    .enum(['replace', 'create', 'detach'])
-    .describe('`create` is for a disk that only the backup has, and `detach` for a disk that only the VM has.'),
+    .enum(['replace', 'create', 'detach', 'keep', 'create-empty'])
+    .describe(
+      '`create` is for a disk that only the backup has, and `detach` for a disk that only the VM has. A disk that the backup excludes has `keep`, or `create-empty` if the VM no longer has it.',
+    ),
   pool: z.string(),
   sizeBytes: z.number().describe('The size after the restore.'),
-  currentSizeBytes: z.number().nullable().describe('Null for the action `create`.'),
+  currentSizeBytes: z.number().nullable().describe('Null for a disk that is created.'),
 });
 export type DiskChange = z.infer<typeof DiskChangeSchema>;
 

@@ -80,6 +80,7 @@ const DiskSchema = z.strictObject({
     .strict()
     .optional()
     .describe('Limits for reads and writes together. Default: no limits.'),
+  backup: DiskRequestSchema.shape.backup,
   detached: z.boolean().optional().describe('Keep the disk and its data, but do not attach it to the guest.'),
 });
 export type DiskSpec = z.output<typeof DiskSchema>;
@@ -173,6 +174,7 @@ export const VmRequestSpecSchema = z
       if (spec[short] !== undefined && disks[0]?.[field] !== undefined)
         reject([short], `must not be combined with "${field}" in the first entry of "disks"`);
     if (disks[0]?.detached) reject(['disks', 0, 'detached'], 'must not be set for the system disk');
+    if (disks[0]?.backup === false) reject(['disks', 0, 'backup'], 'must not be false for the system disk');
     if (disks[0]?.slot) reject(['disks', 0, 'slot'], 'must be 0, because the first entry is the system disk');
     const slots = disks.map(({ slot }, index) => slot ?? index);
     for (const [index, slot] of slots.entries())

@@ -12,8 +12,11 @@ export const listVmDisks = ({ status: { disks, unusedDisks = [] } }: Pick<Vm, 's
     .map((disk, index) => ({ ...disk, isAttached: index < disks.length }))
     .sort((a, b) => a.slot - b.slot);
 
-/** Describes whether the guest has the disk, such as "attached" or "detach pending (waiting for the guest)". */
-export const describeDiskState = ({ isAttached, isPending, bus }: ListedDisk): string => {
+/** Describes a disk's state, such as "attached, not backed up" or "detach pending (waiting for the guest)". */
+export const describeDiskState = (disk: ListedDisk): string =>
+  `${describeAttachment(disk)}${disk.backup === false ? ', not backed up' : ''}`;
+
+const describeAttachment = ({ isAttached, isPending, bus }: ListedDisk): string => {
   if (!isPending) return isAttached ? 'attached' : 'unused';
   if (isAttached) return 'attach pending (applies at the next start)';
   return `detach pending (${DISK_BUSES[bus].canHotPlug ? 'waiting for the guest' : 'applies at the next start'})`;

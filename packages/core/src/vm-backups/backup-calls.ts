@@ -77,6 +77,8 @@ export const backupCalls = {
       repository: RepositoryAccessSchema,
       /** The slots of the attached disks that the manifest describes. */
       slots: z.array(SlottedDiskSchema.shape.slot).max(MAX_DISKS),
+      /** Those of `slots` whose disks are neither read nor stored. */
+      excludedSlots: z.array(SlottedDiskSchema.shape.slot).max(MAX_DISKS).optional(),
       /** The content of the file `vm.json`. The node does not interpret it. */
       manifest: z.string().max(256 * 1_024),
       /** The time and the tags of the restic snapshot. Its host name is the VM's name. */
@@ -143,6 +145,11 @@ export const backupCalls = {
       pool: VolumeSchema.shape.pool,
       /** A verified snapshot in the same repository. The data that both snapshots share is not read again. */
       verified: z.object({ snapshotId: ResticIdSchema, treeId: ResticIdSchema }).optional(),
+      /** The disks that the backup excludes. The guest gets empty disks in their place, as after a restore. */
+      emptyDisks: z
+        .array(SlottedDiskSchema.omit({ volume: true, image: true, limits: true }))
+        .max(MAX_DISKS)
+        .optional(),
       /** The call throws `QUOTA_EXCEEDED` if the guest's writes take more space than this. */
       maxBytes: z.number().int().min(0).optional(),
       files: BackupFilesSchema,

@@ -1,6 +1,25 @@
-/** Converts the errors that block a change of a VM's spec to the form that nodes report and records store. */
+/** A change of a VM's spec: the power state that it requests, and the result that nodes report and records store. */
+import * as z from 'zod';
 import { errorChain, toAppError } from '../errors/app-error';
-import { type ChangeResult, MAX_CHANGE_ERROR_LENGTH } from './vm';
+
+/** The power state that a start or a stop requests. `waitMs` and `isForced` have the same meaning as in `vm.stop`. */
+export const DesiredPowerSchema = z.discriminatedUnion('state', [
+  z.object({ state: z.literal('running') }),
+  z.object({ state: z.literal('stopped'), waitMs: z.number().int().min(0), isForced: z.boolean() }),
+]);
+export type DesiredPower = z.infer<typeof DesiredPowerSchema>;
+
+export const MAX_CHANGE_ERROR_LENGTH = 1_000;
+export const ChangeErrorTextSchema = z.string().max(MAX_CHANGE_ERROR_LENGTH);
+/** The result of a node's last attempt to apply a change of a VM's spec. */
+export const ChangeResultSchema = z.object({
+  /** The ID of the change. Unlike a generation, an ID is not used again after a restore. */
+  id: z.string().max(64),
+  /** `retrying` means that the attempt failed and that a later attempt may succeed. `failed` is final. */
+  state: z.enum(['applied', 'retrying', 'failed']),
+  error: z.object({ code: z.string().max(64), message: ChangeErrorTextSchema, hint: ChangeErrorTextSchema }).nullable(),
+});
+export type ChangeResult = z.infer<typeof ChangeResultSchema>;
 
 /** Converts any thrown value. The message includes the causes, and long texts are truncated. */
 export const toChangeError = (thrown: unknown): NonNullable<ChangeResult['error']> => {

@@ -4,17 +4,9 @@
  */
 import * as z from 'zod';
 import { agentRequest, nodeCall, nodeStream } from '../nodes/link';
+import { ChangeResultSchema, DesiredPowerSchema } from './change-result';
 import { SignedVmSchema } from './signed-vm';
-import {
-  ChangeResultSchema,
-  ComputeNameSchema,
-  DesiredPowerSchema,
-  VmIdSchema,
-  VmIsoSchema,
-  VmSnapshotSchema,
-  VmSpecSchema,
-  VmStatusSchema,
-} from './vm';
+import { ComputeNameSchema, VmIdSchema, VmIsoSchema, VmSnapshotSchema, VmSpecSchema, VmStatusSchema } from './vm';
 import { VmSampleSchema } from './vm-sample';
 
 const VmInputSchema = z.object({ id: VmIdSchema });

@@ -31,6 +31,10 @@ export const getAllDisks = (spec: Disks): SlottedDisk[] =>
 export const getAttachedSlots = (spec: Pick<VmSpec, 'disks'>): number[] =>
   getAttachedDisks(spec).map(({ slot }) => slot);
 
+/** Returns the attached disks that a backup contains. */
+export const getBackedUpDisks = (spec: Pick<VmSpec, 'disks'>): SlottedDisk[] =>
+  getAttachedDisks(spec).filter(({ backup }) => backup !== false);
+
 /** Returns the attached or unused disk in a slot, or undefined. */
 export const findDisk = (spec: Disks, slot: number): SlottedDisk | undefined =>
   getAllDisks(spec).find((disk) => disk.slot === slot);
@@ -45,6 +49,12 @@ export const withDisks = (spec: VmSpec, disks: readonly SlottedDisk[], attachedS
     unusedDisks: unusedDisks.length === 0 ? undefined : unusedDisks,
   };
 };
+
+/** Returns a spec that lacks the attached disks in these slots. */
+export const withoutSlots = (spec: VmSpec, slots: readonly number[]): VmSpec => ({
+  ...spec,
+  disks: getAttachedDisks(spec).filter(({ slot }) => !slots.includes(slot)),
+});
 
 /** Returns a spec in which the attached or unused disk in `slot` has the given fields. */
 export const withChangedDisk = (spec: VmSpec, slot: number, changes: Partial<Omit<VmDisk, 'slot'>>): VmSpec => ({

@@ -5,6 +5,7 @@
 import * as z from 'zod';
 import { getLocalName, isFullNameIn, PROJECT_PATTERN, ProjectNameSchema } from '../resources/names';
 import { AllowedAddressesSchema } from './allowed-addresses';
+import { ChangeErrorTextSchema, ChangeResultSchema } from './change-result';
 import { ForwardSchema } from './forward';
 import { GuestAgentReportSchema } from './guest-addresses';
 import { VmImportStateSchema } from './import-confirmation';
@@ -83,6 +84,8 @@ export const VmDiskSchema = z.object({
   /** The serial number that the guest sees. Default: from the slot. */
   serial: DiskSerialSchema.optional(),
   limits: DiskLimitsSchema.optional(),
+  /** False if VM backups exclude the disk. */
+  backup: z.literal(false).optional(),
 });
 export type VmDisk = z.infer<typeof VmDiskSchema>;
 export const SlottedDiskSchema = VmDiskSchema.required({ slot: true });
@@ -360,25 +363,6 @@ export const hasProcess = (state: ProcessState | 'stalled'): boolean =>
  * QEMU retries a failed write when the guest resumes.
  */
 export const isPausedByDisk = (state: ProcessState): boolean => state === 'out-of-space' || state === 'io-error';
-
-/** The power state that a start or a stop requests. `waitMs` and `isForced` have the same meaning as in `vm.stop`. */
-export const DesiredPowerSchema = z.discriminatedUnion('state', [
-  z.object({ state: z.literal('running') }),
-  z.object({ state: z.literal('stopped'), waitMs: z.number().int().min(0), isForced: z.boolean() }),
-]);
-export type DesiredPower = z.infer<typeof DesiredPowerSchema>;
-
-export const MAX_CHANGE_ERROR_LENGTH = 1_000;
-const ChangeErrorTextSchema = z.string().max(MAX_CHANGE_ERROR_LENGTH);
-/** The result of a node's last attempt to apply a change of a VM's spec. */
-export const ChangeResultSchema = z.object({
-  /** The ID of the change. Unlike a generation, an ID is not used again after a restore. */
-  id: z.string().max(64),
-  /** `retrying` means that the attempt failed and that a later attempt may succeed. `failed` is final. */
-  state: z.enum(['applied', 'retrying', 'failed']),
-  error: z.object({ code: z.string().max(64), message: ChangeErrorTextSchema, hint: ChangeErrorTextSchema }).nullable(),
-});
-export type ChangeResult = z.infer<typeof ChangeResultSchema>;
 
 /** The progress of the instant restore with this ID. */
 export const RestoreReportSchema = z.object({

@@ -16,6 +16,7 @@ import {
 } from '@quorate/core/api/vm-backups';
 import { vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
+import { getBackedUpDisks } from '@quorate/core/vms/vm-disks';
 import type { Actor } from '../../platform/rpc/actor';
 import { RETRY, retryOnConflict } from '../../platform/store/retry-on-conflict';
 import type { AuditedMutationContext } from '../../platform/store/txn';
@@ -87,9 +88,9 @@ export const createVmBackups = (deps: BackupsDeps) => ({
     }
     const vm = (await deps.vms.get(request.vm, signal))?.value;
     if (vm === undefined) throw notFoundError(vmKind, request.vm);
-    const { project, disks } = vm.spec;
+    const { project } = vm.spec;
     const place = await chooseVmLocation(deps, { vm, destination: request }, signal);
-    await requireBackupShare(deps, { project, place, bytes: sumSizes(disks) }, signal);
+    await requireBackupShare(deps, { project, place, bytes: sumSizes(getBackedUpDisks(vm.spec)) }, signal);
     mutation.audit.change({ target: request.vm });
     const payload = { ...JSON.parse(JSON.stringify(request)), ...toSeries(vm.spec) };
     const jobId = await enqueueJob(deps, buildVmJob(VM_BACKUP_KIND, payload), mutation);
@@ -227,6 +228,7 @@ const toApiBackup = (record: StoredVmBackup, owner: BackupOwner, { clock }: Back
   labels: record.vm.labels,
   networks: record.vm.networks,
   disks: listDisks(record),
+  excludedDisks: record.vm.devices.excludedDisks?.map(({ slot, sizeBytes }) => ({ slot, sizeBytes })),
   verification: record.verification,
   damage: record.damage ?? null,
 });

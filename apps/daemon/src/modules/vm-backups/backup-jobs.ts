@@ -9,6 +9,7 @@ import { backupCalls } from '@quorate/core/vm-backups/backup-calls';
 import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { listFirmwareKinds } from '@quorate/core/vms/firmware';
 import { getSlot } from '@quorate/core/vms/vm';
+import { getBackedUpDisks } from '@quorate/core/vms/vm-disks';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { RETRY, retryOnConflict } from '../../platform/store/retry-on-conflict';
@@ -23,7 +24,7 @@ import {
   sortVmBackups,
   type VmBackupRecord,
 } from '../resources/definitions/vm-backup';
-import { toBackupDevices } from '../resources/definitions/vm-backup-devices';
+import { getExcludedSlots, toBackupDevices } from '../resources/definitions/vm-backup-devices';
 import { type BackupSeries, toSeries } from '../resources/definitions/vm-backup-index';
 import { getScheduleName } from '../resources/definitions/vm-backup-policy';
 import { isRetryableVmJobError } from '../resources/vm-job';
@@ -225,6 +226,7 @@ const createBackup = async (
   const input = {
     id: spec.id,
     slots: spec.disks.map(getSlot),
+    excludedSlots: getExcludedSlots(description.vm.devices),
     manifest: `${JSON.stringify({ id: run.id, ...description }, null, 2)}\n`,
     timeMs: description.takenAtMs,
     tags: [`quorate-backup=${run.id}`, getOwnerTag(repository.id)],
@@ -247,7 +249,7 @@ const createBackup = async (
     const files = sortBackupFiles(description.vm, content.files);
     return { vm: { ...description.vm, name: current.name }, wasRunning, content: { ...content, files } };
   };
-  const reservedBytes = sumSizes(spec.disks);
+  const reservedBytes = sumSizes(getBackedUpDisks(spec));
   return storeBackup(deps, { description, repository, reservedBytes, retention, writeSnapshot }, run).catch(
     async (thrown: unknown) => {
       const { code, message, hint } = toAppError(thrown);

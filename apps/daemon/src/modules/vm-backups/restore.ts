@@ -1,12 +1,15 @@
 /** Provides the configuration and the data of a backup to the VM service, which runs restores. */
 
 import { AppError } from '@quorate/core/errors/app-error';
+import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { BACKUP_FILES, type BackupFile, backupCalls, backupDiskFile } from '@quorate/core/vm-backups/backup-calls';
 import { getRestoringDisks } from '@quorate/core/vm-backups/instant-restore';
 import { isDataLoss } from '@quorate/core/vm-backups/repository-calls';
 import { getSlot, includesVolume, type VmSpec, type Volume } from '@quorate/core/vms/vm';
+import { getAttachedDisks } from '@quorate/core/vms/vm-disks';
 import type { JobRun } from '../jobs/job-kind';
 import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../resources/definitions/vm-backup';
+import { type BackupDevices, getExcludedSlots } from '../resources/definitions/vm-backup-devices';
 import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
 import { backupNotFoundError, findCompleteBackup, findOwner, withBackupInUse } from './maintenance';
@@ -52,32 +55,59 @@ export const sortBackupFiles = (vm: VmBackupRecord['vm'], files: readonly Backup
 export const listDisks = ({ vm, content }: StoredVmBackup): { virtualBytes: number }[] =>
   content.files.slice(0, vm.devices.disks.length).map((file) => ({ virtualBytes: file.sizeBytes }));
 
+/** Describes every disk that the guest had, including the excluded ones, in the order of the slots. */
+const describeAllDisks = ({ vm: { devices }, content }: StoredVmBackup) => {
+  const included = content.files.slice(0, devices.disks.length).map(({ sizeBytes }, index) => {
+    const disk = devices.disks[index] ?? {};
+    return { ...disk, slot: getSlot(disk, index), pool: devices.pools?.[index], sizeBytes };
+  });
+  const all = [...included, ...(devices.excludedDisks ?? [])].sort((a, b) => a.slot - b.slot);
+  const allDevices: BackupDevices = {
+    ...devices,
+    disks: all,
+    pools: devices.pools && all.flatMap(({ pool }) => pool ?? []),
+  };
+  return { devices: allDevices, disks: all.map(({ sizeBytes }) => ({ virtualBytes: sizeBytes })) };
+};
+
+/** Returns the volume for each file of a backup, and the disks that are created empty. */
+const assignVolumes = (
+  { id, vm, content }: StoredVmBackup,
+  { volumes, spec }: Pick<DiskRestore, 'volumes' | 'spec'>,
+) => {
+  const disks = getAttachedDisks(spec).filter(({ volume }) => includesVolume(volumes, volume));
+  const others = volumes.slice(disks.length);
+  const files = content.files.flatMap((file, index) => {
+    const disk = disks.find(({ slot }) => backupDiskFile(slot) === file.name);
+    const volume = disk?.volume ?? others[index - vm.devices.disks.length];
+    if (volume !== undefined) return { ...file, volume };
+    if (file.name === BACKUP_FILES.seed) return [];
+    throw new AppError('INTERNAL', { message: `no volume was specified for ${file.name} of VM backup ${id}` });
+  });
+  return { files, emptyDisks: disks.filter(({ slot }) => getExcludedSlots(vm.devices).includes(slot)) };
+};
+
 /** Creates the restore operations. All take the ID of a backup, and throw `NOT_FOUND`. */
 export const createRestoreOperations = (deps: BackupsDeps) => ({
   /** Returns the configuration for a VM that is restored from the backup, with the fields of `BackupOwner`. */
   getVmTemplate: async (id: string, signal: AbortSignal) => {
     const record = await findCompleteBackup(deps, id, signal);
     const owner = await findOwner(deps, record, signal);
-    return { ...record.vm, ...owner, disks: listDisks(record), damage: record.damage };
+    return { ...record.vm, ...owner, ...describeAllDisks(record), damage: record.damage };
   },
   /**
    * Restores a backup to new volumes on a node. `volumes` lists the disks, the firmware volumes and optionally the seed.
-   * The disks of the instant restore in `spec` get no data yet. The call can be repeated. After a failure, the caller
-   * removes the volumes.
+   * A listed disk that the backup excludes is created empty. The disks of the instant restore in `spec` get no data yet.
+   * The call can be repeated. After a failure, the caller removes the volumes.
    */
   restoreDisks: async ({ id, node, volumes, spec }: DiskRestore, run: JobRun): Promise<void> => {
     const { signal, progress: onProgress } = run;
     const record = await findCompleteBackup(deps, id, signal);
     await withBackupInUse(deps, { record, run, keepsMark: spec.restore !== undefined }, async () => {
       const { snapshotId, treeId } = record.content;
-      const files = record.content.files.flatMap((file, index) => {
-        const volume = volumes[index];
-        if (volume !== undefined) return { ...file, volume };
-        if (file.name === BACKUP_FILES.seed) return [];
-        throw new AppError('INTERNAL', {
-          message: `no volume was specified for ${file.name} of VM backup ${record.id}`,
-        });
-      });
+      const { files, emptyDisks } = assignVolumes(record, { volumes, spec });
+      for (const { volume, sizeBytes } of emptyDisks)
+        await deps.links.call({ node, call: volumeCalls.create }, { volume, sizeBytes, base: null }, { signal });
       const repository = await openRepository(deps, { id: record.repository, preferredNode: node }, signal);
       if (spec.restore !== undefined) await retainBucket(deps, { repository, backup: id }, signal);
       deps.failpoint('vm-backup.restoring');

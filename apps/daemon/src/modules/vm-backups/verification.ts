@@ -1,5 +1,6 @@
 /** Verifies a VM backup: chooses a node, has that node read and boot the backup, and records the result. */
 
+import { describeExcludedDisks } from '@quorate/core/descriptions/disk-change';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { findMissingCapabilities } from '@quorate/core/placement/capabilities';
@@ -70,9 +71,10 @@ const runBootTest = async (
   const { cpus, memoryBytes, settings, devices } = record.vm;
   const { snapshotId, treeId, files } = record.content;
   const disks = devices.disks.map((disk, index) => ({ ...disk, slot: getSlot(disk, index) }));
+  const emptyDisks = devices.excludedDisks;
   const { place: pool } = await getPool(deps, LOCAL_POOL, signal);
   const verified = scope === 'new' ? await findVerifiedSnapshot(deps, record, signal) : undefined;
-  const input = { cpus, memoryBytes, settings, snapshotId, treeId, verified, files, disks, pool };
+  const input = { cpus, memoryBytes, settings, snapshotId, treeId, verified, files, disks, emptyDisks, pool };
   let reason = "neither the VM's host nor a trusted host is ready and has QEMU and the firmware that the VM needs";
   for (const node of await listTestNodes(deps, { record, repository }, signal)) {
     const { project } = record.vm;
@@ -111,7 +113,9 @@ export const verifyBackup = async (deps: BackupsDeps, { id, scope }: Request, ru
   const { signal } = run;
   const record = await findCompleteBackup(deps, id, signal);
   const result = await withBackupInUse(deps, { record, run }, () => runBootTest(deps, { record, scope }, run));
-  const { outcome, message, consoleText, isRepositoryCorrupt, packIds } = result;
+  const { outcome, consoleText, isRepositoryCorrupt, packIds } = result;
+  const excluded = describeExcludedDisks(record.vm.devices);
+  const message = excluded === null ? result.message : `${result.message}; the backup excludes ${excluded}`;
   const verification = { at: new Date(deps.clock.now()).toISOString(), outcome, message, consoleText };
   const change = (current: VmBackupRecord): VmBackupRecord => ({ ...current, verification });
   await updateBackupRecord(deps, { record, change }, signal);

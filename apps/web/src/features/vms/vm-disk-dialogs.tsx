@@ -5,11 +5,12 @@
 import { AddVmDiskInputSchema, EditVmDiskInputSchema } from '@quorate/core/api/vm-disks';
 import { StartVmInputSchema, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
 import type { ListedDisk } from '@quorate/core/descriptions/vm-disks';
+import { FIRST_DISK_SLOT } from '@quorate/core/vms/vm-disks';
 import { Disc3, Play, Plus, Save, Trash2, Unplug } from 'lucide-react';
 import { useState } from 'react';
 import type * as z from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { FormSelect, FormText } from '../../components/form/fields';
+import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
@@ -46,14 +47,16 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
       pool: vm.status.disks[0]?.pool ?? 'local',
       bus: vm.status.disks[0]?.bus ?? 'virtio',
       serial: '',
+      backup: true,
     },
-    toInput: ({ image, gib, pool, bus, serial }) => ({
+    toInput: ({ image, gib, pool, bus, serial, backup }) => ({
       name: vm.metadata.fullName,
       image: toOptional(image),
       sizeBytes: image !== '' && gib.trim() === '' ? undefined : gibToBytes(gib),
       pool,
       bus,
       serial: toOptional(serial),
+      backup: backup ? undefined : false,
     }),
     fields: { sizeBytes: 'gib' },
     messages: { gib: DISK_MESSAGE },
@@ -91,12 +94,15 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
       <FormSelect control={control} name="pool" label="Storage pool" options={pools.map(toNameOption)} />
       <FormSelect control={control} name="bus" label="Bus" options={BUS_OPTIONS} />
       <FormText control={control} name="serial" label="Serial number" hint={SERIAL_HINT} placeholder="Automatic" />
+      <FormCheckbox control={control} name="backup">
+        Include the disk in VM backups
+      </FormCheckbox>
     </FormDialog>
   );
 };
 
-/** Changes the limits, the bus and the serial number of a disk. */
-export const EditDiskDialog = ({ vm, disk: { slot, bus, serial = '', limits }, onClose }: DiskProps) => {
+/** Changes the settings of a disk. */
+export const EditDiskDialog = ({ vm, disk: { slot, bus, serial = '', limits, backup = true }, onClose }: DiskProps) => {
   const api = useApi();
   const { form, control } = useApiForm({
     schema: EditVmDiskInputSchema,
@@ -105,6 +111,7 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, serial = '', limits }, o
       serial,
       mibPerSecond: limits?.bytesPerSecond === undefined ? '' : String(limits.bytesPerSecond / MIB),
       iops: String(limits?.iops ?? ''),
+      backup,
     },
     toInput: (values) => ({
       name: vm.metadata.fullName,
@@ -113,6 +120,7 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, serial = '', limits }, o
       serial: values.serial === serial ? undefined : values.serial,
       bytesPerSecond: values.mibPerSecond === '' ? null : Math.round(Number(values.mibPerSecond) * MIB),
       iops: values.iops === '' ? null : Number(values.iops),
+      backup: values.backup === backup ? undefined : values.backup,
     }),
     fields: { bytesPerSecond: 'mibPerSecond' },
     messages: { mibPerSecond: 'Enter at least 1 MiB/s, or leave the field empty.' },
@@ -143,6 +151,11 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, serial = '', limits }, o
       <FormText control={control} name="iops" label="IOPS limit" placeholder="No limit" inputMode="numeric" />
       <FormSelect control={control} name="bus" label="Bus" options={BUS_OPTIONS} />
       <FormText control={control} name="serial" label="Serial number" hint={SERIAL_HINT} />
+      {slot !== FIRST_DISK_SLOT && (
+        <FormCheckbox control={control} name="backup">
+          Include the disk in VM backups
+        </FormCheckbox>
+      )}
     </FormDialog>
   );
 };

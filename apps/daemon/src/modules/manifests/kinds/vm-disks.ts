@@ -83,6 +83,7 @@ export const resolveDisks = ({ project, spec, current }: Target<'VM'>, context: 
       bus: disk.bus ?? kept?.bus,
       serial: disk.serial ?? kept?.serial,
       limits: disk.limits,
+      backup: disk.backup === false ? false : undefined,
       detached: disk.detached || undefined,
     };
   });
@@ -113,7 +114,7 @@ export const compareDisks = (current: Spec, spec: Spec): FieldChange[] => {
 };
 
 /** Returns the fields that `vms.editDisk` changes. */
-const pickEditable = ({ bus, serial, limits }: DiskSpec) => ({ bus, serial, limits });
+const pickEditable = ({ bus, serial, limits, backup }: DiskSpec) => ({ bus, serial, limits, backup });
 
 /** Returns the slot of the disk that a step deletes or replaces, or undefined. */
 export const findDestroyedSlot = ({ input, destroysData }: Step): number | undefined =>
@@ -165,7 +166,8 @@ export const planDiskSteps = (
     if (disk.size !== existing.size) steps.push(step('resize', slot, { sizeBytes: request.sizeBytes }));
     if (compareValues(pickEditable(existing), pickEditable(disk), []).length > 0) {
       const { bytesPerSecond = null, iops = null } = request.limits ?? {};
-      steps.push(step('editDisk', slot, { bus: disk.bus, serial: disk.serial, bytesPerSecond, iops }));
+      const backup = disk.backup !== false;
+      steps.push(step('editDisk', slot, { bus: disk.bus, serial: disk.serial, bytesPerSecond, iops, backup }));
     }
     if (detached !== existing.detached) steps.push(step(detached ? 'detachDisk' : 'attachDisk', slot));
   }

@@ -8,14 +8,17 @@ import {
   ComputeNameSchema,
   MAX_DISKS,
   MAX_NICS,
+  SlottedDiskSchema,
   VmDiskSchema,
   VmNicSchema,
   type VmSpec,
   VmSpecSchema,
 } from '@quorate/core/vms/vm';
+import { getAttachedDisks, getBackedUpDisks } from '@quorate/core/vms/vm-disks';
 import * as z from 'zod';
 
 const DiskOptionsSchema = VmDiskSchema.omit({ volume: true, sizeBytes: true, image: true });
+const ExcludedDiskSchema = SlottedDiskSchema.omit({ volume: true, image: true }).extend({ pool: ComputeNameSchema });
 const GuestSchema = VmSpecSchema.pick({ loginUser: true, cloudInit: true });
 const NicOptionsSchema = VmNicSchema.omit({ network: true });
 
@@ -23,6 +26,8 @@ const NicOptionsSchema = VmNicSchema.omit({ network: true });
 export const BackupDevicesSchema = z.looseObject({
   /** In the order of the backup's disks. */
   disks: z.array(DiskOptionsSchema.loose()).max(MAX_DISKS),
+  /** The attached disks whose data the backup lacks. They are not in `disks`. Absent if there are none. */
+  excludedDisks: z.array(ExcludedDiskSchema.loose()).max(MAX_DISKS).optional(),
   /** In the order of the manifest's `networks`. */
   nics: z.array(NicOptionsSchema.loose()).max(MAX_NICS),
   /** The type of each NIC's network. Backups of version 0.5.0 do not have it. */
@@ -42,17 +47,31 @@ export const BackupDevicesSchema = z.looseObject({
 });
 export type BackupDevices = z.infer<typeof BackupDevicesSchema>;
 
+const describeDisks = (disks: VmSpec['disks']): Pick<BackupDevices, 'disks' | 'excludedDisks' | 'pools'> => {
+  const included = getBackedUpDisks({ disks });
+  const excludedDisks = getAttachedDisks({ disks })
+    .filter(({ backup }) => backup === false)
+    .map((disk) => ExcludedDiskSchema.parse({ ...disk, pool: disk.volume.pool.name }));
+  return {
+    disks: included.map((disk) => DiskOptionsSchema.parse(disk)),
+    pools: included.map(({ volume }) => volume.pool.name),
+    ...(excludedDisks.length > 0 && { excludedDisks }),
+  };
+};
+
 /** Describes the devices of a VM for its backup. */
 export const toBackupDevices = ({ disks, nics, ha, ...spec }: VmSpec): BackupDevices => ({
-  disks: disks.map((disk) => DiskOptionsSchema.parse(disk)),
+  ...describeDisks(disks),
   nics: nics.map((nic) => NicOptionsSchema.parse(nic)),
   networkTypes: nics.map(({ network }) => network.type),
-  pools: disks.map(({ volume }) => volume.pool.name),
   ha,
   ...(spec.devices && { passthrough: spec.devices.map(({ name }) => ({ name })) }),
   guest: GuestSchema.parse(spec),
   ...(spec.imported?.isSourceOff === false && { imported: spec.imported }),
 });
+
+export const getExcludedSlots = ({ excludedDisks = [] }: BackupDevices): number[] =>
+  excludedDisks.map(({ slot }) => slot);
 
 /** Returns the fields of the spec that describe the accounts in a restored guest. */
 export const getGuestFields = (devices: BackupDevices) => GuestSchema.parse(devices.guest);

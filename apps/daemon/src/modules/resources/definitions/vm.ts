@@ -11,14 +11,9 @@ import { setTimeout } from 'node:timers/promises';
 import { vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore';
+import { ChangeResultSchema, DesiredPowerSchema } from '@quorate/core/vms/change-result';
 import { MigrationReportSchema } from '@quorate/core/vms/migration-report';
-import {
-  ChangeResultSchema,
-  DesiredPowerSchema,
-  PoolLocationSchema,
-  type VmSpec,
-  VmSpecSchema,
-} from '@quorate/core/vms/vm';
+import { PoolLocationSchema, type VmSpec, VmSpecSchema } from '@quorate/core/vms/vm';
 import { ListedVmStatusSchema } from '@quorate/core/vms/vm-calls';
 import type { Op } from '@quorate/etcd/api';
 import * as z from 'zod';

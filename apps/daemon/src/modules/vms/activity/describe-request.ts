@@ -45,6 +45,7 @@ const describeDisk = ({
   bus,
   serial,
   limits,
+  backup,
   detached,
 }: AuditedVm['spec']['disks'][number]): string =>
   join([
@@ -54,6 +55,7 @@ const describeDisk = ({
     serial && `serial number ${serial}`,
     limits?.bytesPerSecond && `${formatSize(limits.bytesPerSecond)}/s`,
     limits?.iops && `${limits.iops} IOPS`,
+    backup === false && 'not backed up',
     detached && 'detached',
   ]);
 

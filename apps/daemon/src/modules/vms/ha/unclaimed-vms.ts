@@ -5,8 +5,9 @@
 
 import type { Job } from '@quorate/core/api/jobs';
 import { type Condition, withCondition } from '@quorate/core/resources/metadata';
+import { MAX_CHANGE_ERROR_LENGTH } from '@quorate/core/vms/change-result';
 import { RESTART_LIMIT } from '@quorate/core/vms/claims';
-import { hasProcess, MAX_CHANGE_ERROR_LENGTH } from '@quorate/core/vms/vm';
+import { hasProcess } from '@quorate/core/vms/vm';
 import { runLoop } from '@quorate/kit/loop';
 import { startReconciler } from '../../../platform/resources/reconciler';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';

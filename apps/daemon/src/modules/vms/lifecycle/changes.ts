@@ -4,8 +4,8 @@
  */
 import { randomBytes } from 'node:crypto';
 import { type VmChange, VmChangeSchema, type VmTask } from '@quorate/core/api/vms';
+import type { DesiredPower } from '@quorate/core/vms/change-result';
 import type { TaskKindName } from '@quorate/core/vms/task-kinds';
-import type { DesiredPower } from '@quorate/core/vms/vm';
 import type { Op } from '@quorate/etcd/api';
 import { commit } from '../../../platform/store/txn';
 import { requireHostNotReplaced, type SpecChange, type VmRecord } from '../../resources/definitions/vm';

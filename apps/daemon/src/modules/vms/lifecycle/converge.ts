@@ -5,9 +5,9 @@
 
 import { isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
+import type { ChangeResult } from '@quorate/core/vms/change-result';
 import { toChangeError } from '@quorate/core/vms/change-result';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
-import type { ChangeResult } from '@quorate/core/vms/vm';
 import { type DesiredVm, MAX_CHANGED_VMS, vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { type Backoff, createBackoff } from '@quorate/kit/backoff';

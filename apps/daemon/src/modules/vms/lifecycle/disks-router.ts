@@ -22,7 +22,7 @@ export const diskRoutes = {
     .input(AddVmDiskInputSchema.strict())
     .output(VmTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.addDisk(input, toMutationContext(ctx, signal))),
-  editDisk: procedure('PATCH', DISK_PATH, 'Change the limits, bus or serial number of a VM disk')
+  editDisk: procedure('PATCH', DISK_PATH, 'Change the settings of a VM disk')
     .input(EditVmDiskInputSchema.strict())
     .output(VmChangeSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vms.editDisk(input, toMutationContext(ctx, signal))),

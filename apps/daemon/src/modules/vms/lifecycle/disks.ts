@@ -91,7 +91,13 @@ export const createDiskOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
       const current = requireDisk(record.spec, input.disk);
       const { bus = current.bus, bytesPerSecond = current.limits?.bytesPerSecond, iops = current.limits?.iops } = input;
       const limits = normalizeLimits({ bytesPerSecond: bytesPerSecond ?? undefined, iops: iops ?? undefined });
-      const spec = withChangedDisk(record.spec, input.disk, { bus, serial: input.serial ?? current.serial, limits });
+      const backup = (input.backup ?? current.backup) === false ? false : undefined;
+      const spec = withChangedDisk(record.spec, input.disk, {
+        bus,
+        serial: input.serial ?? current.serial,
+        limits,
+        backup,
+      });
       validateDisks(spec, getAllDisks(spec));
       return toChange(record, spec);
     }),

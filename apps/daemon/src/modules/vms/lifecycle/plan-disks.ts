@@ -6,7 +6,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/projects/project';
 import { toBytes } from '@quorate/core/resources/size';
 import { type DiskLimits, getSlot, type PoolLocation, type VmDisk, type VmSpec } from '@quorate/core/vms/vm';
-import { DISK_BUSES, getDiskBus, getDiskSerial } from '@quorate/core/vms/vm-disks';
+import { DISK_BUSES, FIRST_DISK_SLOT, getDiskBus, getDiskSerial } from '@quorate/core/vms/vm-disks';
 import { getVmSettings, type SomeVmSettings } from '@quorate/core/vms/vm-settings';
 import { getDefaultPool } from '../../resources/admission/admission';
 import type { PlacementState } from '../placement/placement-state';
@@ -23,11 +23,15 @@ export const normalizeLimits = (limits: DiskLimits | undefined): DiskLimits | un
   limits?.bytesPerSecond === undefined && limits?.iops === undefined ? undefined : limits;
 
 /**
- * Checks that a VM's hardware supports all of its disks, and that the guest can tell them apart.
+ * Checks that a VM's hardware supports all of its disks, that the guest can tell them apart, and that backups
+ * contain the system disk.
  *
  * @throws AppError `INVALID_INPUT`.
  */
-export const validateDisks = (vm: SomeVmSettings, disks: readonly Pick<VmDisk, 'bus' | 'serial' | 'slot'>[]): void => {
+export const validateDisks = (
+  vm: SomeVmSettings,
+  disks: readonly Pick<DiskSpec, 'backup' | 'bus' | 'serial' | 'slot'>[],
+): void => {
   const hasSata = disks.some(({ bus }) => bus === 'sata');
   if (hasSata && getVmSettings(vm).arch !== 'x86_64')
     throw new AppError('INVALID_INPUT', {
@@ -37,6 +41,11 @@ export const validateDisks = (vm: SomeVmSettings, disks: readonly Pick<VmDisk, '
   const slotsBySerial = new Map<string, number>();
   for (const [index, disk] of disks.entries()) {
     const slot = getSlot(disk, index);
+    if (slot === FIRST_DISK_SLOT && disk.backup === false)
+      throw new AppError('INVALID_INPUT', {
+        message: `disk ${slot} cannot be excluded from backups, because it is the VM's system disk`,
+        hint: 'To stop backing up the VM, remove the VM from its backup policies.',
+      });
     const serial = getDiskSerial({ ...disk, slot });
     const { label, maxSerialLength } = DISK_BUSES[getDiskBus(vm, disk)];
     if (serial.length > maxSerialLength)
@@ -89,17 +98,19 @@ export const planDisk = async (
     ...(request.bus && { bus: request.bus }),
     ...(request.serial && { serial: request.serial }),
     ...(limits && { limits }),
+    ...(request.backup === false && { backup: false }),
   };
 };
 
 /** Converts a disk in a spec to the request that adds the disk to a VM. */
-export const toDiskRequest = ({ size, image, pool, bus, serial, limits }: DiskSpec): DiskRequest => ({
+export const toDiskRequest = ({ size, image, pool, bus, serial, limits, backup }: DiskSpec): DiskRequest => ({
   sizeBytes: toBytes(size),
   image,
   pool,
   bus,
   serial,
   limits: limits && { ...limits, bytesPerSecond: toBytes(limits.bytesPerSecond) },
+  backup,
 });
 
 /** Returns a spec whose short forms describe the system disk. The schema rejects a value in both forms. */

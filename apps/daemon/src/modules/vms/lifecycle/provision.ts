@@ -6,6 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import type { NicSpec } from '@quorate/core/api/vm-spec';
 import { type CloneVmInput, type CreateVmInput, type VmTask, vmKind } from '@quorate/core/api/vms';
+import { getExcludedDiskWarnings } from '@quorate/core/descriptions/disk-change';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toClonedNicRequest } from '@quorate/core/networks/nic-options';
 import { getRequiredCapabilities } from '@quorate/core/placement/capabilities';
@@ -19,10 +20,11 @@ import {
 import { listFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/vms/firmware';
 import type { TaskKindName } from '@quorate/core/vms/task-kinds';
 import { getSlot, getVolumePrefix, type PoolLocation, type VmSpec, type Volume } from '@quorate/core/vms/vm';
+import { withoutSlots } from '@quorate/core/vms/vm-disks';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { alreadyExistsError, uuidFromBytes } from '../../resources/api/writer';
 import type { StoredVm } from '../../resources/definitions/vm';
-import { getDiskOptions } from '../../resources/definitions/vm-backup-devices';
+import { getDiskOptions, getExcludedSlots } from '../../resources/definitions/vm-backup-devices';
 import { createNewVmPlacer } from '../placement/place-new-vm';
 import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
 import { readProjectLimits } from '../state/admission';
@@ -272,7 +274,13 @@ const planRestore = async (deps: VmsDeps, input: RestoreRequest, context: Reques
   const seed = includesSeed ? volume(pool, 'seed', 'qcow2') : null;
   const hardware = { ...settings, ...nameFirmwareVolumes({ ...fields, disks }, template.firmwareVolumes) };
   const spec = { ...fields, ...identity, ...hardware, cpus, memoryBytes, disks, iso: null, seed, nics, ha, placement };
-  const restore = planInstantRestore(spec, { id: fields.id, backup: id, copyFirst: input.copyFirst });
+  const copied = withoutSlots(spec, getExcludedSlots(template.devices));
+  const emptyDisks = disks.flatMap(({ slot = 0, backup, volume: { pool }, sizeBytes }) =>
+    backup === false
+      ? ({ slot, action: 'create-empty', pool: pool.name, sizeBytes, currentSizeBytes: null } as const)
+      : [],
+  );
+  const restore = planInstantRestore(copied, { id: fields.id, backup: id, copyFirst: input.copyFirst });
   const vm = newStoredVm({ ...spec, restore }, node, start);
   return {
     records: [withMetadata(vm, { labels, description: template.description })],
@@ -281,7 +289,8 @@ const planRestore = async (deps: VmsDeps, input: RestoreRequest, context: Reques
       ...(restored.isCopy ? await readCopyWarnings(deps, { spec, labels, originalName: template.name }, signal) : []),
       ...restored.warnings,
       ...getOmittedDeviceWarnings(template.devices.passthrough, name),
-      ...getCopyFirstWarnings(spec, input),
+      ...getExcludedDiskWarnings(emptyDisks),
+      ...getCopyFirstWarnings(copied, input),
     ],
     allocationGuard: cluster.inventory.allocationGuard,
   };

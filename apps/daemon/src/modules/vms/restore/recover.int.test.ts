@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
-import type { VmSpec } from '@quorate/core/vms/vm';
+import type { VmSpec, Volume } from '@quorate/core/vms/vm';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
@@ -21,6 +21,7 @@ let replaced: FakeNode;
 let other: FakeNode;
 /** The nodes that cannot use the shared pool. */
 let unmounted: Set<string>;
+let lostVolumes: string[];
 beforeAll(async () => {
   server = await startServiceEtcd();
 });
@@ -30,20 +31,21 @@ beforeEach(async () => {
   replaced = fakeNode('n1');
   other = fakeNode('n2');
   unmounted = new Set();
+  lostVolumes = [];
   for (const node of [replaced, other])
     node.registerHandlers = ({ handle }) =>
-      handle(volumeCalls.inspect, async () => {
+      handle(volumeCalls.inspect, async ({ volume }) => {
         if (unmounted.has(node.name)) throw new AppError('POOL_UNUSABLE', { message: 'not mounted' });
-        return { sizeBytes: 2 ** 20, freeBytes: 2 ** 40 };
+        return { sizeBytes: lostVolumes.includes(volume.name) ? null : 2 ** 20, freeBytes: 2 ** 40 };
       });
 });
 
 /** Records a VM as lost with n1, and returns a function that requests its recovery. */
-const loseVm = async (generation = 1) => {
-  const record: VmRecord = { v: 1, spec: SPEC, node: 'n1', desired: 'running', task: null };
+const loseVm = async (generation = 1, spec = SPEC, backups: object = {}) => {
+  const record: VmRecord = { v: 1, spec, node: 'n1', desired: 'running', task: null };
   const then = [createVmsStore(createResources({ etcd: server.client })).put(record)];
   await server.client.txn({ compares: [], then }, { signal });
-  const options = { nodes: [replaced, other], generation, confirmedOff: ['n2'] };
+  const options = { nodes: [replaced, other], generation, backups, confirmedOff: ['n2'] };
   const { lostVms, restoreHold } = startReplica(server.client, options);
   await restoreHold.untilEnded(signal);
   const request = { name: 'web', backup: null, lostNodes: ['n2'], start: true, copyFirst: false, isSameNode: true };
@@ -59,6 +61,32 @@ it('does not restore a backup instead of a disk that only the new host cannot se
   await expect(recover({ backup: 'old', fallbackPool: 'local' })).rejects.toThrow('has survived in storage pool nas');
   unmounted.clear();
   expect((await recover()).changes).toEqual(['VM web uses its existing disks, not a backup.']);
+});
+
+it('keeps an excluded disk that has survived, and creates a lost one empty', async () => {
+  const toDisk = (slot: number) =>
+    ({
+      volume: { pool: SHARED_POOL, name: `data${slot}`, format: 'qcow2' },
+      sizeBytes: 2 ** 20,
+      image: null,
+      slot,
+      backup: false,
+    }) as const;
+  const spec = { ...SPEC, disks: [...SPEC.disks, toDisk(1), toDisk(2)] };
+  const disks = spec.disks.map(({ sizeBytes }) => ({ virtualBytes: sizeBytes }));
+  const devices = { disks: spec.disks, excludedDisks: spec.disks.slice(1) };
+  const template = { ...spec, disks, devices, firmwareVolumes: [], includesSeed: false, settings: {} };
+  let written: string[] = [];
+  const restoreDisks = async ({ volumes }: { readonly volumes: readonly Volume[] }) => {
+    written = volumes.map(({ name }) => name);
+  };
+  lostVolumes = ['web.qcow2', 'data2'];
+  const recover = await loseVm(1, spec, { getVmTemplate: async () => template, restoreDisks });
+  expect((await recover({ backup: 'nightly' })).changes).toEqual([
+    'VM web: Disk 1 is excluded from the backup, and keeps its current data.',
+    expect.stringMatching(/Disk 2 .* is created empty in pool nas/),
+  ]);
+  await expect.poll(() => written).toEqual([expect.stringContaining('-disk0-'), expect.stringContaining('-disk2-')]);
 });
 
 it('needs a backup if no node can use the shared pool', async () => {

@@ -4,6 +4,7 @@
  * record.
  */
 import type { SiteRestoreOptions } from '@quorate/core/api/site';
+import { getExcludedDiskWarnings } from '@quorate/core/descriptions/disk-change';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { getOmittedDeviceWarnings } from '@quorate/core/placement/device-assignment';
 import { isAllowed } from '@quorate/core/projects/project-limits';
@@ -22,7 +23,7 @@ import {
   type Volume,
   VolumeSchema,
 } from '@quorate/core/vms/vm';
-import { findDisk, getAllDisks } from '@quorate/core/vms/vm-disks';
+import { findDisk, getAllDisks, withoutSlots } from '@quorate/core/vms/vm-disks';
 import * as z from 'zod';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import { commit } from '../../../platform/store/txn';
@@ -138,7 +139,7 @@ const planRecovery = async (deps: VmsDeps, { value: record, modRevision }: Store
     changes,
   } = hasSurvived
     ? { spec: record.spec, source: null, changes: [`VM ${request.name} uses its existing disks, not a backup.`] }
-    : await planFromBackup(deps, record.spec, planning);
+    : await planFromBackup(deps, record.spec, { ...planning, surviving });
   // The devices were part of the lost host.
   const { devices, ...spec } = recovered;
   changes.push(...getOmittedDeviceWarnings(devices, spec.name).map(({ message }) => message));
@@ -196,8 +197,12 @@ const findSurvivingVolumes = async ({ links }: VmsDeps, spec: VmSpec, { request,
   return surviving;
 };
 
-const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning) => {
-  const { request, cluster, signal } = planning;
+const planFromBackup = async (
+  deps: VmsDeps,
+  current: VmSpec,
+  planning: Planning & { readonly surviving: readonly Volume[] },
+) => {
+  const { request, cluster, surviving, signal } = planning;
   const { backup, name } = request;
   if (backup === null)
     throw new AppError('NOT_FOUND', {
@@ -210,7 +215,10 @@ const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning
   const suffix = `g${deps.generation}-${backup.slice(-6)}${request.copyFirst ? '-full' : ''}`;
   const fallbacks = await findFallbackPools(deps, current, planning);
   const originalPools = await findOriginalPools(deps, { current, devices: template.devices, fallbacks }, planning);
-  const restored = planRestoredSpec(current, { ...template, originalPools }, suffix);
+  const lostSlots = getAllDisks(current)
+    .filter(({ slot, volume }) => !includesVolume(surviving, volume) || current.restore?.slots.includes(slot))
+    .map(({ slot }) => slot);
+  const restored = planRestoredSpec(current, { ...template, originalPools, lostSlots }, suffix);
   const relocate = (volume: Volume): Volume => ({ ...volume, pool: fallbacks.get(volume.pool.name) ?? volume.pool });
   const keepIfRestored = (volume?: Volume) =>
     volume && restored.volumes.includes(volume) ? relocate(volume) : undefined;
@@ -230,14 +238,21 @@ const planFromBackup = async (deps: VmsDeps, current: VmSpec, planning: Planning
     revertedBy: suffix,
   };
   const lostDisks = getAllDisks(current).filter(({ slot }) => !spec.disks.some((disk) => disk.slot === slot));
+  const copied = withoutSlots(spec, restored.excludedSlots);
+  const diskChanges = restored.changes.map((disk) => ({ ...disk, pool: fallbacks.get(disk.pool)?.name ?? disk.pool }));
+  const warnings = [
+    ...restored.warnings,
+    ...getExcludedDiskWarnings(diskChanges),
+    ...getCopyFirstWarnings(copied, request),
+  ];
   const changes = [
     ...[...fallbacks].map(([from, to]) => `VM ${name} uses storage pool ${to.name} instead of ${from}.`),
     ...(current.ha && !spec.ha ? [`VM ${name} no longer has high availability, because its pool is not shared.`] : []),
     ...lostDisks.map(({ slot }) => `VM ${name} has lost disk ${slot}, which is not in the backup.`),
-    ...[...restored.warnings, ...getCopyFirstWarnings(spec, request)].map(({ message }) => `VM ${name}: ${message}`),
+    ...warnings.map(({ message }) => `VM ${name}: ${message}`),
   ];
   const volumes = [...restored.volumes.map(relocate), ...(includesSeed && seed !== null ? [seed] : [])];
-  const restore = planInstantRestore(spec, { id: suffix, backup, copyFirst: request.copyFirst });
+  const restore = planInstantRestore(copied, { id: suffix, backup, copyFirst: request.copyFirst });
   return { spec: { ...spec, restore }, source: { backup, volumes, includesSeed }, changes };
 };
 

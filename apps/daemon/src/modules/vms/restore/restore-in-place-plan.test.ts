@@ -1,7 +1,7 @@
 import { listReleasedVolumes } from '@quorate/core/vm-backups/instant-restore';
 import type { VmSpec, Volume } from '@quorate/core/vms/vm';
 import { describe, expect, it } from 'vitest';
-import { planPreviousFields } from './restore-in-place-plan';
+import { planPreviousFields, planRestoredSpec } from './restore-in-place-plan';
 
 const toVolume = (name: string): Volume => ({
   pool: { name: 'local', type: 'dir', path: null },
@@ -32,4 +32,18 @@ describe.each(['firmwareVars', 'tpmState'] as const)('a second in-place restore 
     const incomplete = { ...original, restore: { id: '1', backup: '1', slots: [0] } };
     expect(restore(incomplete, '2', true).restore?.previous).toBeUndefined();
   });
+});
+
+it('does not keep an excluded disk that an earlier restore is still copying', () => {
+  const restore = { id: '1', backup: '1', slots: [0, 1] };
+  const current = {
+    id: 'a',
+    name: 'web',
+    disks: [...toDisks('system'), ...toDisks('data')],
+    restore,
+  } as unknown as VmSpec;
+  const excludedDisks = [{ slot: 1, sizeBytes: 1, pool: 'local' }];
+  const devices = { disks: [{ slot: 0 }, { slot: 1 }], excludedDisks, nics: [], ha: false, guest: {} };
+  const backup = { devices, disks: [{ virtualBytes: 1 }, { virtualBytes: 1 }], firmwareVolumes: [], settings: {} };
+  expect(() => planRestoredSpec(current, backup, '2')).toThrow('is still being restored');
 });

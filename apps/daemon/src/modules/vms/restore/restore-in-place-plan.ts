@@ -1,6 +1,7 @@
 /** Decides which disks and firmware volumes a VM has after an in-place restore. The functions are pure. */
 import type { DiskChange } from '@quorate/core/api/vm-restore-in-place';
 import type { Warning } from '@quorate/core/api/warnings';
+import { requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore';
 import { FIRMWARE_VOLUME_SUFFIXES, mapFirmwareKinds } from '@quorate/core/vms/firmware';
 import {
   getOwnedVolumes,
@@ -20,7 +21,7 @@ import {
   withDisks,
 } from '@quorate/core/vms/vm-disks';
 import { formatVmSetting, getVmSettings, VM_SETTINGS } from '@quorate/core/vms/vm-settings';
-import { getDiskOptions } from '../../resources/definitions/vm-backup-devices';
+import { getDiskOptions, getExcludedSlots } from '../../resources/definitions/vm-backup-devices';
 import { requireDisk } from '../lifecycle/disks';
 import type { VmsDeps } from '../state/deps';
 
@@ -28,6 +29,8 @@ type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
 type BackupContents = Pick<Template, 'devices' | 'disks' | 'firmwareVolumes' | 'settings'> & {
   /** The pool for each disk of the backup that the VM no longer has. Default: the pool of the first disk. */
   readonly originalPools?: readonly (PoolLocation | null)[] | undefined;
+  /** The slots of the VM's disks whose data is gone. */
+  readonly lostSlots?: readonly number[];
 };
 
 /** An installed guest may not boot after one of these settings has changed. */
@@ -35,10 +38,12 @@ const BOOT_SETTINGS = ['profile', 'firmware', 'secureBoot', 'tpm', 'arch'] as co
 
 /**
  * Plans an in-place restore. Each disk of the backup replaces the VM's disk in the same slot and pool. The VM's other
- * disks become unused, as in a snapshot revert.
+ * disks become unused, as in a snapshot revert. A disk that the backup excludes keeps its volume, or is created empty if
+ * the VM no longer has its data.
  *
  * @param suffix - Makes the names of the new volumes unique.
  * @returns `volumes` lists the volumes to create, in the order of the backup: the disks, then the firmware volumes.
+ * @throws AppError `VM_BUSY` if an earlier restore is still copying a disk that the backup excludes.
  */
 export const planRestoredSpec = (current: VmSpec, backup: BackupContents, suffix: string) => {
   const firstPool = requireDisk(current, FIRST_DISK_SLOT).volume.pool;
@@ -47,13 +52,19 @@ export const planRestoredSpec = (current: VmSpec, backup: BackupContents, suffix
     name: `${getVolumePrefix(current)}-${part}-${suffix}.qcow2`,
     format: 'qcow2',
   });
+  const excludedSlots = getExcludedSlots(backup.devices);
+  const keptSlots = excludedSlots.filter((slot) => findDisk(current, slot) && !backup.lostSlots?.includes(slot));
+  // The new restore would end the copy, and leave the disk incomplete.
+  if (keptSlots.some((slot) => current.restore?.slots.includes(slot))) requireRestoreComplete(current);
   const disks = backup.disks.map(({ virtualBytes }, index): SlottedDisk => {
     const options = getDiskOptions(backup.devices, index);
     const slot = getSlot(options, index);
     const replaced = findDisk(current, slot);
+    if (replaced !== undefined && keptSlots.includes(slot)) return replaced;
     const volume = nameVolume(`disk${slot}`, replaced?.volume.pool ?? backup.originalPools?.[index] ?? firstPool);
-    // The guest depends on the bus and the serial number of the backup, but not on its I/O limits.
-    return { ...options, limits: (replaced ?? options).limits, slot, volume, sizeBytes: virtualBytes, image: null };
+    // The guest depends on the bus and the serial number of the backup, but not on these settings.
+    const settings = { limits: (replaced ?? options).limits, backup: (replaced ?? options).backup };
+    return { ...options, ...settings, slot, volume, sizeBytes: virtualBytes, image: null };
   });
   const firmware = mapFirmwareKinds(backup.firmwareVolumes, (kind) =>
     nameVolume(FIRMWARE_VOLUME_SUFFIXES[kind], current[kind]?.pool),
@@ -70,14 +81,19 @@ export const planRestoredSpec = (current: VmSpec, backup: BackupContents, suffix
     sizeBytes,
     currentSizeBytes: findDisk(current, slot)?.sizeBytes ?? null,
   });
+  const chooseAction = (slot: number): DiskChange['action'] => {
+    if (excludedSlots.includes(slot)) return keptSlots.includes(slot) ? 'keep' : 'create-empty';
+    return findDisk(current, slot) === undefined ? 'create' : 'replace';
+  };
   const changes = [
-    ...disks.map((disk) => toChange(disk, findDisk(current, disk.slot) === undefined ? 'create' : 'replace')),
+    ...disks.map((disk) => toChange(disk, chooseAction(disk.slot))),
     ...getAttachedDisks(current)
       .filter(isOnlyInVm)
       .map((disk) => toChange(disk, 'detach')),
   ];
-  const volumes = getOwnedVolumes({ disks, ...firmware, seed: null });
-  return { spec, volumes, changes, warnings: getSettingWarnings(current, backup) };
+  const newDisks = disks.filter(({ slot }) => !keptSlots.includes(slot));
+  const volumes = getOwnedVolumes({ disks: newDisks, ...firmware, seed: null });
+  return { spec, volumes, changes, excludedSlots, warnings: getSettingWarnings(current, backup) };
 };
 
 /**

@@ -4,6 +4,7 @@
  */
 import type { RestoreInPlaceInput, RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
 import type { VmChange, VmTask } from '@quorate/core/api/vms';
+import { getExcludedDiskWarnings } from '@quorate/core/descriptions/disk-change';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import { isAllowed } from '@quorate/core/projects/project-limits';
@@ -17,7 +18,7 @@ import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
 import { requireSourceIsOff } from '@quorate/core/vms/import-confirmation';
 import { getSlot, getVolumePrefix, type VmSpec, type Volume, VolumeSchema } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
-import { findDisk } from '@quorate/core/vms/vm-disks';
+import { findDisk, withoutSlots } from '@quorate/core/vms/vm-disks';
 import { randomHex } from '@quorate/kit/ids';
 import * as z from 'zod';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
@@ -183,7 +184,7 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
   const { node } = stopped.record;
   const cluster = await readPlacementState(deps, signal);
   const volumeSuffix = randomHex(4);
-  const { spec, volumes, warnings } = planRestoredSpec(record.spec, template, volumeSuffix);
+  const { spec, volumes, changes, excludedSlots, warnings } = planRestoredSpec(record.spec, template, volumeSuffix);
   validateDisks(spec, spec.disks);
   const pools = [...new Set(volumes.map(({ pool }) => pool.name))].map((name) => ({ name, bytes: 0 }));
   const { id: backup, start, copyFirst = false } = input;
@@ -194,7 +195,11 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
   return {
     ...stopped,
     payload: { backup, seed, volumeSuffix, start, copyFirst, originalPools: template.originalPools ?? [] },
-    warnings: [...warnings, ...getCopyFirstWarnings(spec, input)],
+    warnings: [
+      ...warnings,
+      ...getExcludedDiskWarnings(changes),
+      ...getCopyFirstWarnings(withoutSlots(spec, excludedSlots), input),
+    ],
     plannedSpec: spec,
   };
 };
@@ -222,7 +227,8 @@ const restoreAndSwitch = async (
   const template = await deps.backups.getVmTemplate(payload.backup, run.signal);
   const { seed, volumeSuffix, backup, copyFirst, originalPools } = payload;
   const planned = planRestoredSpec(record.spec, { ...template, originalPools }, volumeSuffix);
-  const instant = planInstantRestore(planned.spec, { id: volumeSuffix, backup, copyFirst });
+  const copied = withoutSlots(planned.spec, planned.excludedSlots);
+  const instant = planInstantRestore(copied, { id: volumeSuffix, backup, copyFirst });
   const restore = instant && { ...instant, previous: planPreviousFields(record.spec, planned.spec) };
   const spec = { ...planned.spec, seed: seed ?? record.spec.seed, restore };
   const volumes = [...planned.volumes, ...(seed === null ? [] : [seed])];

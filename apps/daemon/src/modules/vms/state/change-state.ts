@@ -5,8 +5,8 @@
 
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Condition } from '@quorate/core/resources/metadata';
-import { toChangeError } from '@quorate/core/vms/change-result';
-import { type ChangeResult, hasProcess } from '@quorate/core/vms/vm';
+import { type ChangeResult, toChangeError } from '@quorate/core/vms/change-result';
+import { hasProcess } from '@quorate/core/vms/vm';
 import type { SpecChange, VmRecord, VmReport } from '../../resources/definitions/vm';
 
 const isUnfinished = (change?: SpecChange): boolean => change?.state === 'pending' || change?.state === 'retrying';

@@ -31,7 +31,7 @@ export const describeVm = (record: VmRecord, toImageName = (fullName: string) =>
   return {
     cpus: spec.cpus,
     memory: toSize(spec.memoryBytes),
-    disks: getAllDisks(spec).map(({ slot, sizeBytes, image, volume, bus, serial, limits }) => ({
+    disks: getAllDisks(spec).map(({ slot, sizeBytes, image, volume, bus, serial, limits, backup }) => ({
       slot,
       size: toSize(sizeBytes),
       image: image === null ? undefined : toImageName(image),
@@ -39,6 +39,7 @@ export const describeVm = (record: VmRecord, toImageName = (fullName: string) =>
       bus,
       serial,
       limits: limits && { ...limits, bytesPerSecond: toSize(limits.bytesPerSecond) },
+      backup,
       detached: spec.unusedDisks?.some((disk) => disk.slot === slot) || undefined,
     })),
     iso: spec.iso ? toImageName(spec.iso.image) : undefined,
@@ -79,6 +80,7 @@ export const toDiskStatus = (spec: VmSpec, report: VmReport | null) => {
     bus: getDiskBus(spec, disk),
     serial: getDiskSerial(disk),
     limits: disk.limits,
+    backup: disk.backup,
     isPending: report?.pendingDiskSlots?.includes(disk.slot) ?? false,
   });
   return {

@@ -3,6 +3,7 @@
 // The table of VM backups, the details of one backup, and the label for the result of a verification.
 
 import { BACKUP_DAMAGE_TEXTS, type VmBackup } from '@quorate/core/api/vm-backups';
+import { describeExcludedDisks } from '@quorate/core/descriptions/disk-change';
 import { RowButton, VmLink } from '../../../components/compute-components';
 import { usePageContext } from '../../../components/page-context';
 import { TimeText } from '../../../components/time-text';
@@ -59,6 +60,11 @@ export const BackupTable = ({ backups, showVmName, limit, onAction }: BackupTabl
         cell: (backup) => <VerificationMark backup={backup} />,
         sortValue: (backup) => getOutcome(backup).label,
       },
+      backups.some(({ excludedDisks }) => excludedDisks) && {
+        header: 'Excluded',
+        truncate: 'normal',
+        cell: describeExcludedDisks,
+      },
       {
         header: 'Location',
         truncate: 'normal',
@@ -89,6 +95,11 @@ export const BackupDrawer = ({ backup, onClose }: { readonly backup: VmBackup; r
           <VerificationMark backup={backup} />
           {detail && <p>{capitalizeSentence(detail)}</p>}
         </Fact>
+        {backup.excludedDisks && (
+          <Fact name="Excluded" wide>
+            {describeExcludedDisks(backup)}
+          </Fact>
+        )}
         <Fact name="Origin">{describeOrigin(backup)}</Fact>
         <Fact name="State of the VM">
           {backup.wasRunning ? 'Running' : 'Stopped'}
