@@ -106,6 +106,10 @@ describe.skipIf(installedQemu === null || installedRestic === null)('a project',
     await expectRejected('not allowed to use bridge network lan', ['vm set web.shop --network lan']);
     expect(await quorate('project set shop --bridges lan --vlans 10')).toMatchObject({ status: 0, err: '' });
     await expectRejected('not allowed to use VLAN tag 11', ['vm set web.shop --network lan,vlan=11']);
+    await expectRejected('not allowed to use VLAN tag 11', [
+      'vm set web.shop --network lan,trunks=10-4094,trunks=10',
+      'vm nic add web.shop lan --vlan 10 --trunks 10,11',
+    ]);
   });
 
   it('keeps the options of a load balancer until they are turned off', async () => {

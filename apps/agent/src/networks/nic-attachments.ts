@@ -104,7 +104,7 @@ export const createNicAttachments = (deps: AttachmentDeps) => {
       const earlier = [plan(vm, from).tap, nicFiles.get(vm.spec.id).taps.find(({ name }) => name === tap.name)];
       const hasChanged = (key: keyof Tap): boolean => earlier.some((entry) => entry?.[key] !== tap[key]);
       // An isolated NIC is detached every time, because an earlier attempt may have failed after it wrote the file.
-      const link = tap.bridge === null || hasChanged('vlan') || hasChanged('bridge');
+      const link = tap.bridge === null || hasChanged('vlan') || hasChanged('trunks') || hasChanged('bridge');
       const changes = { link, rateLimit: hasChanged('rateLimitMbps') };
       if (!changes.link && !changes.rateLimit) return;
       putTaps(vm, [tap]);

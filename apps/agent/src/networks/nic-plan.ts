@@ -71,7 +71,8 @@ export const planNic = (vm: VmSpec, nic: SlottedNic, options: NicPlanOptions): N
   };
   if (bridge !== null) {
     // The guest of a copy can have the static address of its original, and no filter on a bridge knows that address.
-    const tap = { ...device, bridge: vm.isolated ? null : bridge, vlan: getVlan(nic), mtu, rateLimitMbps };
+    const vlans = { vlan: getVlan(nic), trunks: nic.trunks };
+    const tap = { ...device, bridge: vm.isolated ? null : bridge, ...vlans, mtu, rateLimitMbps };
     return { netdev: tapNetdev, tap };
   }
   if (cidr === null || address === null)

@@ -8,6 +8,7 @@ import { statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { ETHERNET_MTU } from '@quorate/core/networks/nic-options';
+import { parseRangeList } from '@quorate/core/text/range-list';
 import type { VhostProblem } from '@quorate/core/vms/nic-queues';
 import { exec } from '@quorate/kit/exec';
 import * as z from 'zod';
@@ -23,7 +24,9 @@ const LinksSchema = z.array(
     linkinfo: z
       .object({
         info_kind: z.string().optional(),
-        info_data: z.object({ vlan_filtering: z.number().optional() }).optional(),
+        info_data: z
+          .object({ vlan_filtering: z.number().optional(), vlan_default_pvid: z.number().optional() })
+          .optional(),
       })
       .optional(),
     stats64: z.object({ rx: BytesSchema, tx: BytesSchema }).optional(),
@@ -39,6 +42,7 @@ export const TapSchema = z.object({
   name: z.string(),
   bridge: z.string().nullable(),
   vlan: z.number().optional(),
+  trunks: z.string().optional(),
   mtu: z.number().optional(),
   rateLimitMbps: z.number().optional(),
   isMultiQueue: z.boolean().optional(),
@@ -177,6 +181,7 @@ export const createTapManager = (dir: string, runTool: RunNetworkTool, defaultUi
 
 const isBridge = ({ linkinfo }: Link): boolean => linkinfo?.info_kind === 'bridge';
 const isVlanAware = ({ linkinfo }: Link): boolean => linkinfo?.info_data?.vlan_filtering === 1;
+const hasVlans = ({ vlan, trunks }: Tap): boolean => (vlan ?? trunks) !== undefined;
 /** A bridge can be given a larger MTU than a bond or VLAN below it, and then silently drops what that port cannot send. */
 const getUsableMtu = (bridge: Link, links: readonly Link[]): number => {
   const ports = links.filter(({ master, linkinfo }) => master === bridge.ifname && linkinfo?.info_kind !== 'tun');
@@ -192,14 +197,14 @@ const planRepair = (link: Link, desiredTaps: readonly Tap[], links: readonly Lin
   if (tap.bridge === null) return link.master === undefined ? [] : [detachCommand(tap)];
   const bridge = findBridge(tap, links);
   if (bridge === undefined) return [];
-  if (tap.vlan !== undefined && !isVlanAware(bridge)) return link.master === undefined ? [] : [detachCommand(tap)];
+  if (hasVlans(tap) && !isVlanAware(bridge)) return link.master === undefined ? [] : [detachCommand(tap)];
   // A tagged device that is attached but down was left by an agent that died before it had set the VLAN.
-  const isAttached = link.master !== undefined && (tap.vlan === undefined || link.flags.includes('UP'));
+  const isAttached = link.master !== undefined && (!hasVlans(tap) || link.flags.includes('UP'));
   return isAttached ? [] : [detachCommand(tap), ...attachCommands(tap, bridge)];
 };
 
 const requireBridge = (tap: Tap, links: readonly Link[]): Link => {
-  const { bridge: name, vlan, mtu = ETHERNET_MTU } = tap;
+  const { bridge: name, vlan, trunks, mtu = ETHERNET_MTU } = tap;
   const bridge = findBridge(tap, links);
   const reject = (problem: string, fix: string): never => {
     throw new AppError('NODE_UNSCHEDULABLE', {
@@ -209,8 +214,11 @@ const requireBridge = (tap: Tap, links: readonly Link[]): Link => {
   };
   if (bridge === undefined) return reject('does not exist on this host', 'Create the bridge');
   // Such a bridge accepts VLAN settings for its ports, but ignores them.
-  if (vlan !== undefined && !isVlanAware(bridge))
-    reject(`on this host is not VLAN-aware, so it cannot provide VLAN ${vlan}`, 'Enable vlan_filtering for the bridge');
+  if (hasVlans(tap) && !isVlanAware(bridge))
+    reject(
+      `on this host is not VLAN-aware, so it cannot provide VLAN ${vlan ?? trunks}`,
+      'Enable vlan_filtering for the bridge',
+    );
   const usableMtu = getUsableMtu(bridge, links);
   if (usableMtu < mtu)
     reject(
@@ -228,16 +236,23 @@ const detachCommand = ({ name }: Tap): Command => ['ip', `link set dev ${name} d
  * otherwise adopts that of a port, which disconnects the host. They also copy the bridge's MTU, because a bridge adopts
  * the lowest MTU of its ports. The device comes up last, because a new port starts in the bridge's default VLAN.
  */
-const attachCommands = ({ name, vlan }: Tap, { ifname, address, mtu }: Link): Command[] => {
-  const vlanCommands: Command[] = [
-    ['bridge', `vlan del dev ${name} vid 1-4094`],
-    ['bridge', `vlan add dev ${name} vid ${vlan} pvid untagged`],
-  ];
+const attachCommands = (tap: Tap, bridge: Link): Command[] => [
+  ['ip', `link set dev ${bridge.ifname} address ${bridge.address}`],
+  ['ip', `link set dev ${tap.name} mtu ${bridge.mtu} master ${bridge.ifname}`],
+  ...(hasVlans(tap) ? vlanCommands(tap, bridge) : []),
+  ['ip', `link set dev ${tap.name} up`],
+];
+
+/** The untagged VLAN is added last, because a trunk that includes it would otherwise turn it into a tagged one. */
+const vlanCommands = ({ name, vlan, trunks = '' }: Tap, { linkinfo }: Link): Command[] => {
+  // A bridge whose default is 0 drops untagged frames.
+  const untagged = vlan ?? linkinfo?.info_data?.vlan_default_pvid ?? 0;
+  // iproute2 rejects a range of one VLAN.
+  const tagged = parseRangeList(trunks).map(({ first, last }) => (first === last ? `${first}` : `${first}-${last}`));
+  const entries = untagged === 0 ? tagged : [...tagged, `${untagged} pvid untagged`];
   return [
-    ['ip', `link set dev ${ifname} address ${address}`],
-    ['ip', `link set dev ${name} mtu ${mtu} master ${ifname}`],
-    ...(vlan === undefined ? [] : vlanCommands),
-    ['ip', `link set dev ${name} up`],
+    ['bridge', `vlan del dev ${name} vid 1-4094`],
+    ...entries.map((entry): Command => ['bridge', `vlan add dev ${name} vid ${entry}`]),
   ];
 };
 

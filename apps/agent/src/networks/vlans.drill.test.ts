@@ -122,6 +122,20 @@ describe.runIf(canRun)('TAP devices on a VLAN-aware bridge', { timeout: WAIT.tim
     await taps.update(red, { link: true, rateLimit: false }, signal);
   });
 
+  it('carry the VLANs of a trunk with their tags, and no others', async () => {
+    const change = (tap: Partial<Tap>) => taps.update({ ...red, ...tap }, { link: true, rateLimit: false }, signal);
+    await change({ trunks: '10-12,20-20' });
+    expect(await broadcast('red')).toEqual({ red2: 1, 'uplink.10': 1 });
+    expect(await broadcast('red', { tag: 20 })).toEqual({ blue: 1, 'uplink.20': 1 });
+    expect(await broadcast('blue')).toEqual({ 'red.20': 1, 'uplink.20': 1 });
+    for (const tag of [1, 13]) expect(await broadcast('red', { tag })).toEqual({});
+    await change({ vlan: undefined, trunks: '1-12' });
+    expect(await broadcast('red')).toEqual({ plain: 1, uplink: 1 });
+    expect(await broadcast('red2')).toEqual({ 'red.10': 1, 'uplink.10': 1 });
+    expect(await broadcast('red', { tag: 20 })).toEqual({});
+    await change({});
+  });
+
   it('are rejected or detached while the bridge does not filter VLANs', async () => {
     await shell('ip link set br0 type bridge vlan_filtering 0');
     await expect(taps.create([{ ...red, name: 'new' }], signal, 0)).rejects.toThrow('is not VLAN-aware');

@@ -44,7 +44,7 @@ const withHardwareOptions = (command: Command): Command =>
     .option('--memory <size>', 'amount of memory, such as 512M or 4G')
     .option(
       '--network <name[=address]>',
-      'network for a NIC, with an optional fixed IP address, followed by any of ,vlan=ID ,model=MODEL ,rate=MBITS ,mac=ADDRESS; repeat for more NICs, or use "none" for no NIC',
+      'network for a NIC, with an optional fixed IP address, followed by any of ,vlan=ID ,trunks=RANGE ,model=MODEL ,rate=MBITS ,mac=ADDRESS; repeat for more NICs, or use "none" for no NIC',
       collect,
     )
     .option(

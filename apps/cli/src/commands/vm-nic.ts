@@ -18,6 +18,7 @@ import { defineVmChangeCommand, runChange } from './vm-change';
 import { type TaskOptions, VM_ARGUMENT } from './vm-task';
 
 type NicOptions = Partial<Readonly<Record<'address' | 'mac' | 'model' | 'vlan' | 'rate' | 'defaultRoute', string>>> & {
+  readonly trunks?: string;
   readonly forward?: readonly string[];
   readonly allowAddress?: readonly string[];
   readonly securityGroups?: string;
@@ -31,6 +32,7 @@ const INLINE_OPTIONS = [
   'model',
   'default-route',
   'vlan',
+  'trunks',
   'rate',
   'security-groups',
   'anti-spoofing',
@@ -46,6 +48,7 @@ const COLUMNS: readonly Column<Vm['status']['nics'][number]>[] = [
   { title: 'MODEL', cell: ({ model }) => model },
   { title: 'DEFAULT ROUTE', cell: ({ hasDefaultRoute }) => (hasDefaultRoute ? 'yes' : '-') },
   { title: 'VLAN', cell: ({ vlan }) => String(vlan ?? '-') },
+  { title: 'TRUNKS', cell: ({ trunks }) => trunks ?? '-' },
   { title: 'RATE LIMIT', cell: ({ rateLimitMbps }) => (rateLimitMbps ? `${rateLimitMbps} Mbit/s` : '-') },
   {
     title: 'FILTERS',
@@ -94,6 +97,7 @@ const parseNicOptions = ({
   mac,
   model,
   vlan,
+  trunks,
   rate,
   forward,
   securityGroups,
@@ -106,6 +110,7 @@ const parseNicOptions = ({
   model: model as NicRequest['model'],
   defaultRoute: parseSwitch('--default-route', defaultRoute),
   vlan: parseNumberOrNone('--vlan', vlan),
+  trunks: trunks === 'none' ? null : trunks,
   rateLimitMbps: parseNumberOrNone('--rate', rate),
   securityGroups: parseSwitch('--security-groups', securityGroups),
   antiSpoofing: parseSwitch('--anti-spoofing', antiSpoofing),
@@ -123,14 +128,16 @@ export const parseNetworkOption = (text: string): Omit<NicRequest, 'forwards'> =
   if (invalid !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `invalid option ${JSON.stringify(invalid.join('='))} in --network`,
-      hint: 'The options are mac=ADDRESS, model=MODEL, default-route=on, vlan=ID, rate=MBITS, allow-address=ADDRESS, security-groups=on and anti-spoofing=on, for example --network office,vlan=20.',
+      hint: 'The options are mac=ADDRESS, model=MODEL, default-route=on, vlan=ID, trunks=ID or FIRST-LAST (repeat for each), rate=MBITS, allow-address=ADDRESS, security-groups=on and anti-spoofing=on, for example --network office,vlan=20.',
     });
   const { 'security-groups': securityGroups, 'anti-spoofing': antiSpoofing, ...others } = Object.fromEntries(options);
-  const allowAddress = options.flatMap(([key, value = '']) => (key === 'allow-address' ? value : []));
+  const listValues = (name: string) => options.flatMap(([key, value = '']) => (key === name ? value : []));
+  const allowAddress = listValues('allow-address');
   const allowed = allowAddress.length > 0 && { allowAddress };
   const { forwards: _, ...nic } = parseNicOptions({
     ...others,
     defaultRoute: others['default-route'],
+    trunks: listValues('trunks').join() || undefined,
     securityGroups,
     antiSpoofing,
     address,
@@ -145,6 +152,7 @@ const withNicOptions = (command: Command): Command =>
     .addOption(new Option('--model <model>', 'device model').choices(NicModelSchema.options))
     .option('--default-route <on|off>', "use this NIC for the guest's default route, or never use it")
     .option('--vlan <id>', 'VLAN tag on a VLAN-aware bridge, or "none"')
+    .option('--trunks <ranges>', 'VLANs that the guest uses with their tags, such as 10,100-199, or "none"')
     .option('--rate <mbits>', 'limit for each direction in Mbit/s, for a NIC on a bridge, or "none"')
     .option('--security-groups <on|off>', "apply the VM's security groups to a NIC on a bridge")
     .option('--anti-spoofing <on|off>', 'drop packets with a forged source address from a NIC on a bridge')
@@ -216,6 +224,7 @@ const setCommand: CommandFactory = (run) =>
     defineVmChangeCommand('set', 'Change a NIC of a running or stopped VM. The NIC keeps its slot and MAC address.', [
       'quorate vm nic set web1 0 --forward 2222:22 --forward 8081:80',
       'quorate vm nic set web1 1 --vlan 30 --rate none',
+      'quorate vm nic set router 1 --trunks 10,20,100-199',
       'quorate vm nic set web1 0 --allow-address 10.92.200.1',
     ]),
   )

@@ -434,6 +434,7 @@ describe.skipIf(installedQemu === null)('manifests', () => {
         nics: [
           { network: 'default', forwards: [{ hostPort: 28_081, guestPort: 80 }] },
           { network: 'uplink', vlan: 5, antiSpoofing: true, defaultRoute: true },
+          { network: 'uplink', trunks: '10, 20-29' },
         ],
         placement: { preferredNodeSelectors: ['a=b'] },
       }),

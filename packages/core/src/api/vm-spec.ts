@@ -16,6 +16,7 @@ import {
   MAX_NICS,
   NicModelSchema,
   RateLimitMbpsSchema,
+  TrunksSchema,
   VlanSchema,
 } from '../vms/vm';
 import { VM_SETTING_FIELDS } from '../vms/vm-settings';
@@ -53,6 +54,11 @@ export const NicRequestSchema = z.strictObject({
       "Whether the guest's default route uses this NIC. Default: the NIC that has the route keeps it. A new VM prefers a NIC with a `preserve` forward, then one on a bridge with a gateway or DHCP, and then one in an overlay network.",
     ),
   vlan: VlanSchema.nullable().optional().describe('VLAN tag, or null for none. Requires a VLAN-aware bridge.'),
+  trunks: TrunksSchema.nullable()
+    .optional()
+    .describe(
+      'VLANs that the guest sends and receives with their tags, such as `10,100-199`, or null for none. Requires a VLAN-aware bridge, and a NIC without filters.',
+    ),
   rateLimitMbps: RateLimitMbpsSchema.nullable()
     .optional()
     .describe('Limit for each direction in Mbit/s, or null for none. Only for bridge networks.'),

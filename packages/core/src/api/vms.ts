@@ -90,6 +90,7 @@ const VM_STATUS = {
       dataPath: NicDataPathSchema.optional(),
       /** The VLAN of the NIC or of its network. */
       vlan: z.number().int().optional(),
+      trunks: z.string().optional(),
       rateLimitMbps: z.number().int().optional(),
       /** The filters of a NIC on a bridge. An overlay network always applies both. */
       securityGroups: z.boolean().optional(),

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { compileSelector, isSatisfiable, LabelSelectorSchema } from '../resources/label-selector';
 import type { Metadata } from '../resources/metadata';
+import { parseRangeList } from '../text/range-list';
 import { FullNameSchema, type VmNic, type VmSpec } from '../vms/vm';
 import { BackendCheckSchema, type ResolvedBalancer } from './network-state';
 
@@ -135,7 +136,4 @@ export const resolveBalancer = (balancer: BalancerResource, input: ResolveInput)
 
 /** Returns true if a list such as `80,20000-29999` includes the port. */
 export const isPortInRanges = (port: number, ranges: string): boolean =>
-  ranges
-    .split(',')
-    .map((range) => range.split('-').map(Number))
-    .some(([first = 0, last = first]) => port >= first && port <= last);
+  parseRangeList(ranges).some(({ first, last }) => port >= first && port <= last);

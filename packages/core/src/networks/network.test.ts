@@ -130,10 +130,25 @@ describe('the slots and options of NICs', () => {
     [[{ vlan: 10 }], 'a VLAN tag requires a bridge network'],
     [[{ rateLimitMbps: 10 }], 'a rate limit requires a bridge network'],
     [[{ network: { ...LAN, vlan: 30 }, vlan: 10 }], 'are in VLAN 30'],
+    [[{ trunks: '10' }], 'trunks require a bridge network without a VLAN'],
+    [[{ network: { ...LAN, vlan: 30 }, trunks: '31' }], 'trunks require a bridge network without a VLAN'],
+    [[{ network: LAN, trunks: '31', antiSpoofing: true }], 'cannot have anti-spoofing'],
+    [[{ network: LAN, trunks: '31', securityGroups: true }], 'cannot have security groups'],
     [[{ mac: others[0]?.nics[0]?.mac }], 'another NIC already has the MAC address'],
     [[{ mac: '02:00:00:00:00:01' }, { mac: '02:00:00:00:00:01' }], 'another NIC already has the MAC address'],
   ])('are rejected for %j', (requests, message) => {
     expect(() => plan(requests, { others })).toThrow(message);
+  });
+
+  it('keep trunks only in their network, without filters, and on VLAN-aware bridges', () => {
+    const nics = plan([{ network: LAN, trunks: '5,20-29' }]);
+    const edit = (request: object) => plan([{ network: LAN, mac: nics[0]?.mac, ...request }], { currentNics: nics })[0];
+    expect(edit({ vlan: 5 })).toMatchObject({ vlan: 5, trunks: '5,20-29' });
+    for (const request of [{ trunks: null }, { trunks: '' }, { network: OFFICE }])
+      expect(edit(request)).not.toHaveProperty('trunks');
+    expect(() => edit({ securityGroups: true })).toThrow('cannot have security groups');
+    const bridges = { bridges: ['br0'], details: [{ name: 'br0', mtu: 1_500, isVlanAware: false }] };
+    expect(nics.map((nic) => findBridgeProblem(nic, bridges))[0]).toContain('is not VLAN-aware');
   });
 
   it('keep a tagged NIC off bridges that ignore VLANs', () => {

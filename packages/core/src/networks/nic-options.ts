@@ -1,5 +1,6 @@
-/** The slot, model, VLAN tag, rate limit and filters of a NIC: how they are planned and validated. Pure. */
+/** The slot, model, VLANs, rate limit and filters of a NIC: how they are planned and validated. Pure. */
 import { AppError } from '../errors/app-error';
+import { parseRangeList } from '../text/range-list';
 import { validateAllowedAddresses } from '../vms/allowed-addresses';
 import { getSlot, MAX_NICS, type NetworkConfig, type VmNic } from '../vms/vm';
 import { getVmSettings, type SomeVmSettings } from '../vms/vm-settings';
@@ -9,6 +10,7 @@ export type NicOptionsRequest = {
   readonly model?: VmNic['model'] | undefined;
   readonly defaultRoute?: boolean | undefined;
   readonly vlan?: number | null | undefined;
+  readonly trunks?: string | null | undefined;
   readonly rateLimitMbps?: number | null | undefined;
   readonly securityGroups?: boolean | undefined;
   readonly antiSpoofing?: boolean | undefined;
@@ -21,6 +23,39 @@ export const ETHERNET_MTU = 1_500;
 
 /** Returns the VLAN of a NIC, or undefined if the NIC is on the bridge's untagged network. */
 export const getVlan = ({ network, vlan }: Pick<VmNic, 'network' | 'vlan'>): number | undefined => network.vlan ?? vlan;
+
+/** Returns each VLAN that a NIC selects with its tag or its trunks, without the VLAN of its network. */
+export const listNicVlans = ({ vlan, trunks }: Pick<NicOptionsRequest, 'vlan' | 'trunks'>): number[] => {
+  const ranges = parseRangeList(trunks ?? '');
+  const ids = Array.from({ length: Math.max(0, ...ranges.map(({ last }) => last)) }, (_, index) => index + 1);
+  const tagged = ids.filter((id) => id !== vlan && ranges.some(({ first, last }) => id >= first && id <= last));
+  return vlan ? [vlan, ...tagged] : tagged;
+};
+
+/**
+ * Checks that a NIC may have its trunks. A project that may use a network with a VLAN must get no other VLAN through
+ * that network. The filters cannot inspect tagged frames, and know only one address for each NIC.
+ *
+ * @throws AppError `INVALID_INPUT`.
+ */
+export const validateTrunks = ({
+  network,
+  trunks,
+  securityGroups,
+  antiSpoofing,
+}: NicOptionsRequest & { readonly network: NetworkConfig }): void => {
+  if (!trunks) return;
+  if (network.type === 'overlay' || network.vlan !== undefined)
+    throw new AppError('INVALID_INPUT', {
+      message: `VLAN trunks require a bridge network without a VLAN, which network ${network.name} is not`,
+      hint: 'Create such a network with "quorate network create NAME --bridge BRIDGE".',
+    });
+  if (securityGroups || antiSpoofing)
+    throw new AppError('INVALID_INPUT', {
+      message: `a NIC with VLAN trunks cannot have ${antiSpoofing ? 'anti-spoofing' : 'security groups'}, because tagged frames cannot be filtered`,
+      hint: 'Remove the trunks, or turn off both filters of the NIC. Only an operator can turn off anti-spoofing.',
+    });
+};
 
 /**
  * Checks the network that Quorate has found by name for an existing, copied or restored NIC. A name can be reused, and a
@@ -44,7 +79,7 @@ export const getNicModel = (vm: SomeVmSettings, { model }: Pick<VmNic, 'model'>)
 /**
  * Returns the options of a NIC after a request. Options without a value are left out.
  *
- * @param existing - The NIC that the request changes, if any. Its VLAN tag and its allowed addresses are not carried
+ * @param existing - The NIC that the request changes, if any. Its VLANs and its allowed addresses are not carried
  *   over to another network.
  * @throws AppError `INVALID_INPUT` for an option that the network does not allow.
  */
@@ -53,12 +88,20 @@ export const planNicOptions = (
   existing: VmNic | undefined,
 ): Pick<
   VmNic,
-  'model' | 'defaultRoute' | 'vlan' | 'rateLimitMbps' | 'securityGroups' | 'antiSpoofing' | 'allowedAddresses'
+  | 'model'
+  | 'defaultRoute'
+  | 'vlan'
+  | 'trunks'
+  | 'rateLimitMbps'
+  | 'securityGroups'
+  | 'antiSpoofing'
+  | 'allowedAddresses'
 > => {
   const {
     model = existing?.model,
     defaultRoute = existing?.defaultRoute,
     vlan = existing?.network.name === network.name ? existing.vlan : undefined,
+    trunks = existing?.network.name === network.name ? existing.trunks : undefined,
     rateLimitMbps = network.type === 'bridge' ? existing?.rateLimitMbps : undefined,
     securityGroups = existing?.securityGroups,
     antiSpoofing = existing?.antiSpoofing,
@@ -79,11 +122,13 @@ export const planNicOptions = (
       message: `all NICs in network ${network.name} are in VLAN ${network.vlan}, so a NIC cannot use VLAN ${vlan}`,
       hint: 'Omit the VLAN tag, or choose another network.',
     });
+  validateTrunks({ network, trunks, securityGroups, antiSpoofing });
   validateAllowedAddresses(allowedAddresses, network);
   return {
     ...(model && { model }),
     ...(defaultRoute !== undefined && { defaultRoute }),
     ...(vlan && network.vlan === undefined && { vlan }),
+    ...(trunks && { trunks }),
     ...(rateLimitMbps && { rateLimitMbps }),
     ...(network.type === 'bridge' && securityGroups && { securityGroups }),
     ...(network.type === 'bridge' && antiSpoofing && { antiSpoofing }),
@@ -111,6 +156,7 @@ export const toClonedNicRequest = (nic: VmNic, index: number) => {
     model,
     defaultRoute: nic.defaultRoute,
     vlan,
+    trunks: nic.trunks,
     rateLimitMbps,
     securityGroups,
     antiSpoofing,
@@ -126,15 +172,16 @@ export type NodeBridges = {
 
 /** Returns why a node cannot attach a NIC, as a phrase that follows the node's name, or null if the node can. */
 export const findBridgeProblem = (
-  nic: Pick<VmNic, 'network' | 'vlan'>,
+  nic: Pick<VmNic, 'network' | 'vlan' | 'trunks'>,
   { bridges, details }: NodeBridges,
 ): string | null => {
   const { bridge, mtu = ETHERNET_MTU, name } = nic.network;
   if (bridge === null) return null;
   if (!bridges.includes(bridge)) return `has no bridge named ${bridge}`;
   const found = details.find((entry) => entry.name === bridge);
-  if (getVlan(nic) !== undefined && !found?.isVlanAware)
-    return `cannot use VLAN ${getVlan(nic)}, because its bridge ${bridge} is not VLAN-aware (vlan_filtering is off)`;
+  const vlans = getVlan(nic) ?? nic.trunks;
+  if (vlans !== undefined && !found?.isVlanAware)
+    return `cannot use VLAN ${vlans}, because its bridge ${bridge} is not VLAN-aware (vlan_filtering is off)`;
   if (found !== undefined && found.mtu < mtu)
     return `has an MTU of ${found.mtu} on bridge ${bridge}, but network ${name} requires ${mtu} (to lower it, run "quorate network set ${name} --mtu ${found.mtu}")`;
   return null;

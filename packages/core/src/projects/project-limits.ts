@@ -1,6 +1,7 @@
 /** Checks changes against the quota of a project and against the pools, bridges, VLANs and ports that it may use. Pure. */
 
 import { isPortInRanges } from '../networks/load-balancer';
+import { listNicVlans } from '../networks/nic-options';
 import { formatBytes } from '../text/format';
 import { getSavedMemoryLimits } from '../vms/guest-memory';
 import type { VmSnapshot, VmSpec } from '../vms/vm';
@@ -13,7 +14,7 @@ export type ProjectDemand = Partial<ProjectUsage> & {
   readonly pools?: readonly string[];
   /** The names of bridge networks. */
   readonly bridges?: readonly string[];
-  /** The tags that NICs set. The VLAN of a network is allowed together with the network. */
+  /** The tags and trunks that NICs set. The VLAN of a network is allowed together with the network. */
   readonly vlans?: readonly number[];
   readonly publishedPorts?: readonly number[];
 };
@@ -36,6 +37,8 @@ export const NO_USAGE: ProjectUsage = { vms: 0, cpus: 0, memoryBytes: 0, diskByt
 export const QUOTA_FIELDS = ['vms', 'cpus', 'memoryBytes', 'diskBytes'] as const;
 export const QUOTA_LABELS = { vms: 'VM count', cpus: 'vCPU', memoryBytes: 'memory', diskBytes: 'disk space' } as const;
 const QUOTA_OPTIONS = { vms: '--vms', cpus: '--cpus', memoryBytes: '--memory', diskBytes: '--disk' } as const;
+/** One trunk can have thousands of forbidden VLANs. */
+const MAX_REPORTED_USES = 8;
 const ALLOW_LISTS = [
   { field: 'pools', action: 'use storage pool', option: '--pools' },
   { field: 'bridges', action: 'use bridge network', option: '--bridges' },
@@ -88,7 +91,7 @@ export const getVmDemand = (spec: VmSpec): Required<ProjectDemand> => ({
   ...getVmUsage(spec),
   pools: getAllDisks(spec).map(({ volume }) => volume.pool.name),
   bridges: spec.nics.flatMap(({ network }) => (network.type === 'bridge' ? [network.name] : [])),
-  vlans: spec.nics.flatMap(({ vlan }) => vlan ?? []),
+  vlans: spec.nics.flatMap(listNicVlans),
   publishedPorts: spec.nics.flatMap(({ forwards }) => forwards.map(({ hostPort }) => hostPort)),
 });
 
@@ -104,9 +107,10 @@ export const getGrowthLimit = (project: Pick<LimitedProject, 'name' | 'spec'>, f
 
 /** Lists the values that occur more often after the change, such as the pool of an added disk. */
 const listAdded = ({ before, after }: DemandChange, field: (typeof ALLOW_LISTS)[number]['field']) => {
-  const count = (demand: ProjectDemand | undefined, value: string | number): number =>
-    demand?.[field]?.filter((entry) => entry === value).length ?? 0;
-  return [...new Set<string | number>(after?.[field])].filter((value) => count(after, value) > count(before, value));
+  const growth = new Map<string | number, number>();
+  for (const value of after?.[field] ?? []) growth.set(value, (growth.get(value) ?? 0) + 1);
+  for (const value of before?.[field] ?? []) growth.set(value, (growth.get(value) ?? 0) - 1);
+  return [...growth].flatMap(([value, count]) => (count > 0 ? [value] : []));
 };
 
 /** Returns true if a change needs anything that the resource does not have yet. No other change can violate a limit. */
@@ -119,7 +123,7 @@ export const needsMore = (change: DemandChange): boolean =>
  * lowered in the meantime. The check assumes that the changes that release quota are applied first.
  *
  * @param project - `used` includes the `before` of every change.
- * @returns Every use of a forbidden pool, bridge, VLAN or port, and for each quota the first change that exceeds it.
+ * @returns The uses of a forbidden pool, bridge, VLAN or port, and for each quota the first change that exceeds it.
  */
 export const findProjectViolations = (
   project: LimitedProject,
@@ -133,6 +137,7 @@ const findForbiddenUses = ({ name, spec }: LimitedProject, change: DemandChange,
   ALLOW_LISTS.flatMap(({ field, action, option }) =>
     listAdded(change, field)
       .filter((value) => !isAllowed(spec[field], value))
+      .slice(0, MAX_REPORTED_USES)
       .map((value) => ({
         index,
         field,

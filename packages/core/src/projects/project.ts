@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import { sizeSchema, toBytes } from '../resources/size';
 import { LOCAL_POOL } from '../storage/pool-types';
+import { rangeListSchema } from '../text/range-list';
 import { ComputeNameSchema } from '../vms/vm';
 import { BudgetOverridesSchema } from './budgets';
 
@@ -23,28 +24,6 @@ const AllowedNamesSchema = z
       ),
   )
   .max(256);
-
-const rangeList = (max: number, example: string) => {
-  const isRange = (range: string): boolean => {
-    const [first = 0, last = first] = range.split('-').map(Number);
-    return /^\d+(-\d+)?$/.test(range) && first >= 1 && first <= last && last <= max;
-  };
-  const message = `must be numbers or ranges from 1 to ${max}, separated by commas, such as "${example}"`;
-  const text = z
-    .string(message)
-    .max(1_024)
-    .overwrite((list) =>
-      list
-        .split(',')
-        .map((range) => range.trim())
-        .join(),
-    )
-    .refine((list) => list === '' || list.split(',').every(isRange), message);
-  // YAML reads a list that has only one entry as a number.
-  return z
-    .preprocess((value: string | number) => (typeof value === 'number' ? String(value) : value), text)
-    .prefault('');
-};
 
 const sizeLimit = (description: string) =>
   sizeSchema(z.number().int().min(0)).nullable().default(null).describe(`${description} Null means unlimited.`);
@@ -72,10 +51,12 @@ export const ProjectSpecSchema = z.strictObject({
     'Storage pools for disks, images and backups. `*` allows all pools.',
   ),
   bridges: AllowedNamesSchema.default([]).describe('Bridge networks that VMs may use. `*` allows all of them.'),
-  vlans: rangeList(4_094, '10,100-199').describe('VLAN tags that a NIC may set, such as `10,100-199`.'),
-  publishedPorts: rangeList(65_535, '443,22000-22099').describe(
-    'Node ports for port forwards and published load balancers, such as `443,22000-22099`.',
-  ),
+  vlans: rangeListSchema(4_094, '10,100-199')
+    .prefault('')
+    .describe('VLANs that a NIC may use as its tag or in its trunks, such as `10,100-199`.'),
+  publishedPorts: rangeListSchema(65_535, '443,22000-22099')
+    .prefault('')
+    .describe('Node ports for port forwards and published load balancers, such as `443,22000-22099`.'),
   backupRetentionDays: z
     .number()
     .int()

@@ -4,6 +4,7 @@
 
 import * as z from 'zod';
 import { getLocalName, isFullNameIn, PROJECT_PATTERN, ProjectNameSchema } from '../resources/names';
+import { rangeListSchema } from '../text/range-list';
 import { AllowedAddressesSchema } from './allowed-addresses';
 import { ChangeErrorTextSchema, ChangeResultSchema } from './change-result';
 import { ForwardSchema } from './forward';
@@ -98,6 +99,7 @@ export type VmIso = z.infer<typeof VmIsoSchema>;
 export const MtuSchema = z.number().int().min(576).max(65_521);
 /** An IEEE 802.1Q VLAN ID. 0 and 4095 are reserved. */
 export const VlanSchema = z.number().int().min(1).max(4_094);
+export const TrunksSchema = rangeListSchema(4_094, '10,100-199');
 export const RateLimitMbpsSchema = z.number().int().min(1).max(100_000);
 export const SearchDomainSchema = z
   .string()
@@ -145,6 +147,8 @@ export const VmNicSchema = z.object({
   model: NicModelSchema.optional(),
   /** Read it with `getVlan`, because the network can also have a VLAN. */
   vlan: VlanSchema.optional(),
+  /** The VLANs that the guest sends and receives with their tags. Untagged frames belong to `vlan`. */
+  trunks: TrunksSchema.optional(),
   /** The limit for each direction, in megabits per second. Only for a NIC on a bridge. */
   rateLimitMbps: RateLimitMbpsSchema.optional(),
   /** True or false overrides the automatic choice. Read it with `findDefaultRouteNic`. */

@@ -32,6 +32,8 @@ const NEUTRAL_FIELDS = [
   ...['metadata.createdBy', 'metadata.isBuiltIn'],
   // The cluster's resources. The project's limits decide which pools it may use.
   ...['node', 'safety.get.host', 'pool', 'requiredNodeSelectors', 'preferredNodeSelectors'],
+  // VLAN IDs. The project's limits decide which of them it may use.
+  'trunks',
   // A device belongs to the cluster, and its grants decide which projects may use it.
   'devices.name',
   // These are evaluated within one VM or one project.

@@ -3,6 +3,7 @@
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import type { FieldPath, ManifestProblem } from '@quorate/core/api/manifests';
 import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
+import { listNicVlans } from '@quorate/core/networks/nic-options';
 import { createBudgetError, getBudget, isCountedKind } from '@quorate/core/projects/budgets';
 import {
   addUsage,
@@ -57,7 +58,7 @@ const getVmDemand = (vm: Described<'VM'>, context: PlanContext) => {
     diskBytes: sizes.reduce((sum, bytes) => sum + bytes, 0),
     pools: listDiskPools(vm, context).filter((pool) => pool !== undefined),
     bridges: nics.map(({ network }) => network).filter((name) => findSpec(context, 'Network', name)?.type === 'bridge'),
-    vlans: nics.flatMap(({ vlan }) => vlan ?? []),
+    vlans: nics.flatMap(listNicVlans),
     publishedPorts: nics.flatMap(({ forwards = [] }) => forwards.map(({ hostPort }) => hostPort)),
   };
 };

@@ -44,6 +44,7 @@ export type NicDraft = {
   /** An empty string leaves the choice to the cluster. */
   readonly defaultRoute: 'on' | 'off' | '';
   readonly vlan: string;
+  readonly trunks: string;
   readonly rateLimitMbps: string;
   /** The two filters are optional only on a bridge. */
   readonly securityGroups: boolean;
@@ -64,6 +65,7 @@ export const NEW_NIC: NicDraft = {
   model: '',
   defaultRoute: '',
   vlan: '',
+  trunks: '',
   rateLimitMbps: '',
   securityGroups: false,
   antiSpoofing: false,
@@ -214,6 +216,7 @@ export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
       model,
       hasDefaultRoute,
       vlan,
+      trunks,
       rateLimitMbps,
       securityGroups = false,
       antiSpoofing = false,
@@ -226,6 +229,7 @@ export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
       model,
       defaultRoute: hasDefaultRoute ? 'on' : '',
       vlan: String(vlan ?? ''),
+      trunks: trunks ?? '',
       rateLimitMbps: String(rateLimitMbps ?? ''),
       securityGroups,
       antiSpoofing,
@@ -244,6 +248,7 @@ export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
       model,
       defaultRoute,
       vlan,
+      trunks,
       rateLimitMbps,
       securityGroups,
       antiSpoofing,
@@ -263,6 +268,7 @@ export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
           ? undefined
           : defaultRoute === 'on',
         vlan: vlan.trim() === '' ? none : toNumber(vlan),
+        trunks: toOptional(trunks) ?? none,
         rateLimitMbps: rateLimitMbps.trim() === '' ? none : toNumber(rateLimitMbps),
         securityGroups: securityGroups === Boolean(existing?.securityGroups) ? undefined : securityGroups,
         antiSpoofing: antiSpoofing === Boolean(existing?.antiSpoofing) ? undefined : antiSpoofing,

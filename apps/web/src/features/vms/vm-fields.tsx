@@ -165,7 +165,7 @@ export const NetworkField = ({ index }: { readonly index: number }) => {
         label: name,
       }))}
       onValue={(network) => {
-        for (const field of ['vlan', isOverlay(networks, network) ? 'rateLimitMbps' : 'forwards'] as const)
+        for (const field of ['vlan', 'trunks', isOverlay(networks, network) ? 'rateLimitMbps' : 'forwards'] as const)
           setValue(`nics.${index}.${field}`, '', { shouldDirty: true });
         setValue(`nics.${index}.address`, '');
         setValue(`nics.${index}.allowedAddresses`, '', { shouldDirty: true });
@@ -275,6 +275,7 @@ const BridgeFields = ({ index }: { readonly index: number }) => {
   return (
     <>
       <FormText control={control} name={`nics.${index}.vlan`} label="VLAN tag" placeholder="None" inputMode="numeric" />
+      <FormText control={control} name={`nics.${index}.trunks`} label="VLAN trunks" placeholder="Such as 10,100-199" />
       <FormText
         control={control}
         name={`nics.${index}.rateLimitMbps`}

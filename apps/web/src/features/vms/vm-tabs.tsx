@@ -96,13 +96,14 @@ const Details = ({ vm: { metadata, status } }: { readonly vm: Vm }) => (
   </details>
 );
 
-const NetworkCell = ({ network, hasDefaultRoute, vlan, securityGroups, antiSpoofing }: Nic) => (
+const NetworkCell = ({ network, hasDefaultRoute, vlan, trunks, securityGroups, antiSpoofing }: Nic) => (
   <>
     <PageLink href={networkPath(network)} className={LINK_CLASSES}>
       {network}
     </PageLink>
     {hasDefaultRoute && <span className="block text-xs whitespace-nowrap text-soft">default route</span>}
     {vlan !== undefined && <span className="block text-xs whitespace-nowrap text-soft">VLAN {vlan}</span>}
+    {trunks !== undefined && <span className="block text-xs wrap-anywhere text-soft">trunks {trunks}</span>}
     {securityGroups && <span className="block text-xs text-soft">security groups enabled</span>}
     {antiSpoofing && <span className="block text-xs text-soft">anti-spoofing enabled</span>}
   </>

@@ -108,7 +108,9 @@ export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: P
     const forwards = resolveForwards(request, kept, spec.forwardSsh);
     if (address !== kept?.address) requireUsableAddress({ network: networkName, address }, path, context);
     if (isBridge && forwards.length > 0) throw fieldError([...path, 'forwards'], 'is valid only in an overlay network');
-    const options = network && atField(path, () => planNicOptions({ ...request, network }, undefined));
+    const { securityGroups = kept?.securityGroups, antiSpoofing = kept?.antiSpoofing } = request;
+    const filters = isBridge ? { securityGroups, antiSpoofing } : undefined;
+    const options = network && atField(path, () => planNicOptions({ ...request, ...filters, network }, undefined));
     if (network !== undefined)
       atField([...path, 'allowedAddresses'], () => requireUsableFloating({ ...options, network }, project, context));
     return {
@@ -119,9 +121,10 @@ export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: P
       model: request.model ?? existing?.model,
       defaultRoute: resolveDefaultRoute(request, existing, requests),
       vlan: options?.vlan,
+      trunks: options?.trunks,
       rateLimitMbps: options?.rateLimitMbps,
-      securityGroups: isBridge ? (request.securityGroups ?? kept?.securityGroups) : undefined,
-      antiSpoofing: isBridge ? (request.antiSpoofing ?? kept?.antiSpoofing) : undefined,
+      securityGroups: filters?.securityGroups,
+      antiSpoofing: filters?.antiSpoofing,
       allowedAddresses: options?.allowedAddresses,
     };
   });
@@ -155,6 +158,7 @@ export const toNicRequests = (nics: readonly NicSpec[] = [], currentNics: readon
     return {
       ...nic,
       vlan: nic.vlan ?? null,
+      trunks: nic.trunks ?? null,
       rateLimitMbps: nic.rateLimitMbps ?? null,
       allowedAddresses: nic.allowedAddresses ?? [],
       // A developer may keep this filter off, but may not request that.

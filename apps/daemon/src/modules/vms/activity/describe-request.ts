@@ -65,6 +65,7 @@ const describeNic = (nic: AuditedVm['spec']['nics'][number]): string =>
     nic.address,
     nic.model,
     nic.vlan && `VLAN ${nic.vlan}`,
+    nic.trunks && `trunks ${nic.trunks}`,
     nic.rateLimitMbps && `${nic.rateLimitMbps} Mbit/s`,
     nic.securityGroups && 'security groups',
     nic.antiSpoofing && 'anti-spoofing',

@@ -32,7 +32,10 @@ export const planEditedNics = async (
   const isUnchanged = (nic: VmNic): boolean =>
     spec.nics.some(
       (old) =>
-        old.network.name === nic.network.name && old.network.mtu === nic.network.mtu && getVlan(old) === getVlan(nic),
+        old.network.name === nic.network.name &&
+        old.network.mtu === nic.network.mtu &&
+        getVlan(old) === getVlan(nic) &&
+        old.trunks === nic.trunks,
     );
   const changed = nics.filter((nic) => nic.network.bridge !== null && !isUnchanged(nic));
   // A stopped VM is checked when it starts, and a node that is offline checks the NIC when it applies the change.

@@ -17,7 +17,7 @@ const POOLS = ['local', 'nas'].map((name) => ({
 const toNetwork = (name: string) =>
   ({ name, project: 'default', type: 'bridge', bridge: name, cidr: null, gateway: null }) as const;
 const DISK_OPTIONS = { slot: 3, bus: 'sata', serial: 'DATA', limits: { iops: 100 } };
-const NIC_OPTIONS = { slot: 2, model: 'e1000', vlan: 20 };
+const NIC_OPTIONS = { slot: 2, model: 'e1000', vlan: 20, trunks: '30-39' };
 const MAC = '00:50:56:00:00:01';
 const NEW_MAC = '52:54:00:00:00:02';
 const spec = VmSpecSchema.parse({
@@ -111,6 +111,12 @@ describe('planning a restore', () => {
     expect((await plan({ nics: [{ network: 'lan' }] }, { vm, stored })).nics).toMatchObject([
       { network: { type: 'bridge' } },
     ]);
+  });
+
+  it('does not add a filter to the trunks of a backup', async () => {
+    const nic = { network: 'lan', securityGroups: true };
+    await expect(plan({ nics: [nic] })).rejects.toThrow('cannot have security groups');
+    expect((await plan({ nics: [{ ...nic, trunks: null }] })).nics[0]?.trunks).toBeUndefined();
   });
 
   it('drops the VLAN tag in another network, and gives an additional NIC a free slot', async () => {

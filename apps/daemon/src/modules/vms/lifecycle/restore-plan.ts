@@ -11,6 +11,7 @@ import { BACKUP_DAMAGE_TEXTS, type RestoreVmBackupInput } from '@quorate/core/ap
 import type { Warning } from '@quorate/core/api/warnings';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { planDefaultRoute } from '@quorate/core/networks/default-route';
+import { validateTrunks } from '@quorate/core/networks/nic-options';
 import type { ProjectSpec } from '@quorate/core/projects/project';
 import { isAllowed } from '@quorate/core/projects/project-limits';
 import { getLocalName } from '@quorate/core/resources/names';
@@ -25,7 +26,15 @@ import type { VmsDeps } from '../state/deps';
 import { LOCATE_TIMEOUT_MS } from '../state/locator';
 
 /** The options of a backed-up NIC that a request can replace or remove. */
-const NIC_OPTIONS = ['model', 'defaultRoute', 'vlan', 'rateLimitMbps', 'securityGroups', 'antiSpoofing'] as const;
+const NIC_OPTIONS = [
+  'model',
+  'defaultRoute',
+  'vlan',
+  'trunks',
+  'rateLimitMbps',
+  'securityGroups',
+  'antiSpoofing',
+] as const;
 
 type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>>;
 /** `project` is the project of the new VM, which can differ from that of the backup. */
@@ -112,6 +121,8 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
       mac: keepsMac ? mac : nic.mac,
     };
   });
+  // The trunks can come from the backup, and the filters from the request.
+  for (const nic of nics) validateTrunks(nic);
   return planDefaultRoute(nics, input.nics ?? [], []);
 };
 

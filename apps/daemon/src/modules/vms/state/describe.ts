@@ -109,6 +109,7 @@ const describeNic = (nic: VmNic): Spec['nics'][number] => ({
   model: nic.model,
   defaultRoute: nic.defaultRoute,
   vlan: nic.vlan,
+  trunks: nic.trunks,
   rateLimitMbps: nic.rateLimitMbps,
   securityGroups: nic.network.type === 'bridge' ? (nic.securityGroups ?? false) : undefined,
   antiSpoofing: nic.network.type === 'bridge' ? (nic.antiSpoofing ?? false) : undefined,
