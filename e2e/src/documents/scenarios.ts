@@ -378,7 +378,7 @@ const hostOperations: readonly Step[] = [
   run(0, 'quorate host maintenance quorate-1 --reason', { expectedOutput: /can be shut down/ }),
   run(0, ['quorate host maintenance --end', 'quorate host update --check', 'quorate host update --list']),
   run(0, ['quorate host reboot', 'quorate host update --all', 'quorate task show host.update'], {
-    expectedOutput: /up to date/,
+    expectedOutput: /apt has no package lists/,
   }),
   run(0, 'quorate task resume host.update', { expectedOutput: /succeeded/ }),
   run(0, 'quorate task cancel host.update', { outcome: 'refused', expectedOutput: /CONFLICT/ }),

@@ -11,7 +11,7 @@ import {
 } from 'node:fs';
 import path from 'node:path';
 import { QUORATE_VERSION as VERSION } from '@quorate/core/version';
-import { APT_PREFERENCES } from '@quorate/host/service/updates';
+import { APT_PREFERENCES } from '@quorate/host/service/apt';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { writePrivateState } from '../../../scripts/lib/apt.mjs';
 import { createTemporaryKey } from '../../../scripts/lib/signing-key.mjs';

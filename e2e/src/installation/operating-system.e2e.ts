@@ -24,6 +24,7 @@ it('apt and systemd meet the contract of their models', INSTALLATION, async () =
     getServiceDir: () => host.getRootDir() + HOST_SERVICE_DIRS.run,
     run: (work) => work(),
     publishKernel: publish,
+    holdKernel: () => host.runOrThrow('apt-mark hold linux-image-amd64'),
     cutPower: () => host.powerCut(),
     until: (description, isMet) =>
       waitFor(() => ensureOn().then(isMet), { description, timeoutMs: 120_000, everyMs: 500 }),

@@ -16,6 +16,7 @@ scenario('the models of apt and systemd meet their contract', async () => {
     getServiceDir: () => HOST_SERVICE_DIRS.run,
     run: (work) => runOn(server, work),
     publishKernel: (published) => Object.assign(getOperatingSystem(server).apt, { published }),
+    holdKernel: () => getOperatingSystem(server).apt.hold(),
     cutPower: () => cutPower(server)(),
     until,
   };

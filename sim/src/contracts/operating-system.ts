@@ -13,6 +13,8 @@ export type OperatingSystemSubject = {
   readonly run: <T>(work: () => Promise<T>) => Promise<T>;
   /** Offers `linux-image-amd64` 6.12.PATCH in the package source. Patch 0 is installed. Configuring it takes seconds. */
   readonly publishKernel: (patch: number) => unknown;
+  /** Runs `apt-mark hold linux-image-amd64`. */
+  readonly holdKernel: () => unknown;
   /** Cuts the power. The host then boots again. */
   readonly cutPower: () => unknown;
   /** Polls until `isMet` returns true. An error counts as "not yet". */
@@ -93,4 +95,14 @@ export const operatingSystemContract: Record<string, (host: OperatingSystemSubje
   'leaves a package unconfigured after a power cut': (host) => interruptInstallation(host, 2, host.cutPower),
   'does not wait for apt during a reboot': (host) =>
     interruptInstallation(host, 3, (bootId) => call(host, 'power', { action: 'reboot', bootId })),
+  'reports a held package as kept back, and does not install it': async (host) => {
+    await host.publishKernel(4);
+    await host.holdKernel();
+    await succeed(host, { id: 'download-held', action: 'download' });
+    await succeed(host, { id: 'install-held', action: 'install' });
+    const { updates } = await observe(host);
+    assert.deepEqual([updates.pending, updates.keptBack?.total, updates.staleReason], [0, 1, undefined]);
+    assert.equal(await listPending(host), 'linux-image-amd64 from 6.12.3 to 6.12.4');
+    assert.deepEqual((await call(host, 'listUpdates', {})).packages[0]?.keptBack, { reason: 'held' });
+  },
 };

@@ -37,6 +37,7 @@ const hostFunctions = {
   totalmem: () => world.current.host.memoryBytes,
   uptime: () => world.current.host.uptimeMs / 1_000,
   userInfo: () => ({ username: 'root', uid: 0, gid: 0, homedir: '/root', shell: '/bin/sh' }),
+  version: () => '#1 SMP',
 };
 
 const kill = (pid: number, signal: NodeJS.Signals | 0 = 'SIGTERM'): true => {

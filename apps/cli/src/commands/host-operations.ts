@@ -16,7 +16,7 @@ import {
   NamedHostSchema,
 } from '@quorate/core/api/hosts';
 import { AppError } from '@quorate/core/errors/app-error';
-import { describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
+import { describePackageState, describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
 import { listDowntime } from '@quorate/core/vms/downtime';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
@@ -171,6 +171,7 @@ const updatesCommand = defineQueryCommand('--list')({
             { title: 'INSTALLED', cell: ({ installedVersion }) => installedVersion ?? '-' },
             { title: 'AVAILABLE', cell: ({ newVersion }) => newVersion },
             { title: 'SECURITY', cell: ({ isSecurity }) => (isSecurity ? 'yes' : 'no') },
+            { title: 'STATE', cell: describePackageState },
           ],
           packages,
           terminal,

@@ -56,6 +56,13 @@ describe('ensureQemu', () => {
     );
   });
 
+  it('waits while another program holds the lock of the package lists', async () => {
+    const error = 'E: Could not get lock /var/lib/apt/lists/lock. It is held by process 77 (apt-get)';
+    addApt(`[ -e ${bin}/released ] && exit; : > ${bin}/released; echo '${error}' >&2; exit 100`);
+    await expect(ensure()).rejects.toThrow('apt-get installed QEMU');
+    expect(readFileSync(join(bin, 'calls'), 'utf8')).toMatch(/^update .*\nupdate .*\ninstall .*\n$/);
+  });
+
   it('gives a user who is not root the command to run', async () => {
     addApt('');
     await expect(ensure(false)).rejects.toMatchObject({

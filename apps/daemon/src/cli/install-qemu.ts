@@ -1,7 +1,9 @@
 /** Installs packages with apt for `quorated node enable` and `quorated install-recommended`. */
 import { existsSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { DNS_PROVIDERS } from '@quorate/core/api/acme';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { LOCK_ERROR } from '@quorate/host/service/apt';
 import { exec } from '@quorate/kit/exec';
 import { listUefiFirmware } from '@quorate/qemu/firmware/descriptors';
 import { findExecutable, probeQemu } from '@quorate/qemu/probe';
@@ -44,8 +46,9 @@ const NODE_PACKAGES: readonly FeaturePackage[] = [
 const INSTALL = ['install', '--no-install-recommends', 'qemu-system-x86', 'qemu-utils'];
 const INSTALL_COMMAND = `apt-get ${INSTALL.join(' ')}`;
 const THEN_RETRY = 'then run "sudo quorated node enable" again.';
-/** A new cloud host often holds the dpkg lock for unattended upgrades during its first minutes. */
-const LOCK_WAIT_SECONDS = 300;
+/** A new cloud host often holds apt's locks for unattended upgrades during its first minutes. */
+const LOCK_WAIT_MS = 600_000;
+const LOCK_RETRY_MS = 2_000;
 const APT_TIMEOUT_MS = 3_600_000;
 
 export type QemuHost = {
@@ -118,16 +121,26 @@ const findQemuVersion = async ({ env }: QemuHost): Promise<string | null> => {
   return qemu?.version ?? null;
 };
 
-/** Runs apt-get without prompts, and passes its output to `host.write` if it fails. Throws if the host has no apt-get. */
+/**
+ * Runs apt-get without prompts, and waits while another program holds one of its locks. Passes the output to
+ * `host.write` if apt fails. Throws if the host has no apt-get.
+ */
 export const runApt = async (host: QemuHost, args: readonly string[]) => {
   const inherited = Object.fromEntries(
     Object.entries(host.env).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
   );
   // On Ubuntu, needrestart would restart quorated after a library update, without checking the quorum.
-  const env = { ...inherited, DEBIAN_FRONTEND: 'noninteractive', NEEDRESTART_SUSPEND: '1' };
+  const env = { ...inherited, DEBIAN_FRONTEND: 'noninteractive', NEEDRESTART_SUSPEND: '1', LC_ALL: 'C.UTF-8' };
+  const run = () => exec('apt-get', [...args, '--quiet', ...(host.aptArgs ?? [])], { env, timeoutMs: APT_TIMEOUT_MS });
   try {
-    const common = ['--quiet', '-o', `DPkg::Lock::Timeout=${LOCK_WAIT_SECONDS}`, ...(host.aptArgs ?? [])];
-    const result = await exec('apt-get', [...args, ...common], { env, timeoutMs: APT_TIMEOUT_MS });
+    let result = await run();
+    for (let waitedMs = 0; waitedMs < LOCK_WAIT_MS; waitedMs += LOCK_RETRY_MS) {
+      // An earlier line can come from a package's own script.
+      if (result.code === 0 || !LOCK_ERROR.test(result.stderr.trim().split('\n').slice(-4).join('\n'))) break;
+      if (waitedMs === 0) host.write('waiting for another program that uses apt or dpkg\n');
+      await sleep(LOCK_RETRY_MS);
+      result = await run();
+    }
     if (result.code !== 0) host.write(result.stdout + result.stderr);
     return result;
   } catch (error) {

@@ -206,12 +206,17 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
     expect(actions).toEqual([]);
   });
 
-  it('does not call a host up to date if one of its package sources has failed', { tags: ['extended'] }, async () => {
+  it('does not call a host up to date if a source has failed or a package is kept back', {
+    tags: ['extended'],
+  }, async () => {
     Object.assign(hosts.n1.report.updates, { pending: 0, checkError: 'Failed to fetch' });
     await mutate('hostOperations.start', { kind: 'update', name: 'n1' });
     const notes = ['n1: Updates may be missing, because a package source failed: Failed to fetch'];
     await waitForOperation({ state: 'succeeded', notes });
-    hosts.n1.report.updates.checkError = null;
+    Object.assign(hosts.n1.report.updates, { checkError: null, keptBack: { total: 2, security: 1 } });
+    await mutate('hostOperations.start', { kind: 'update', name: 'n1' });
+    await waitForOperation({ state: 'succeeded', notes: [expect.stringContaining('2 kept back (1 security)')] });
+    hosts.n1.report.updates.keptBack = undefined;
   });
 
   it('reports why no host has started a check for updates', async () => {

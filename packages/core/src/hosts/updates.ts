@@ -26,6 +26,11 @@ export const HostUpdatesSchema = z.object({
   isBusy: z.boolean().describe('True while Quorate runs apt on the host.'),
   pending: z.number().int().min(0),
   security: z.number().int().min(0).describe('How many of the pending updates come from a security repository.'),
+  keptBack: z
+    .object({ total: z.number().int().min(0), security: z.number().int().min(0) })
+    .optional()
+    .describe('How many other packages have a newer version that an update does not install. Absent if none has.'),
+  staleReason: HostTextSchema.optional().describe('Why the package lists may lack updates. Absent if they are recent.'),
   rebootReason: HostTextSchema.nullable().describe('Why the host requires a reboot, or null if it does not.'),
   release: OfferedReleaseSchema.optional().describe(
     "The Quorate release that apt offers. Absent unless apt offers one version for all of Quorate's packages on the host.",
@@ -33,11 +38,27 @@ export const HostUpdatesSchema = z.object({
 });
 export type HostUpdates = z.infer<typeof HostUpdatesSchema>;
 
+const KeptBackSchema = z.object({
+  reason: z.enum(['held', 'pinned', 'phased', 'conflict', 'dependency', 'unknown']),
+  detail: HostTextSchema.optional().describe('The packages that would be removed, or the unmet dependency.'),
+});
+export type KeptBack = z.infer<typeof KeptBackSchema>;
+
+const KEPT_BACK_REASONS = {
+  held: 'held with apt-mark',
+  pinned: "pinned by apt's preferences or default release",
+  phased: 'phased update',
+  conflict: 'conflict',
+  dependency: 'unmet dependency',
+  unknown: 'unknown reason',
+} satisfies Record<KeptBack['reason'], string>;
+
 export const PackageUpdateSchema = z.object({
   name: HostTextSchema,
   installedVersion: HostTextSchema.nullable().describe('Null for a new package that another update requires.'),
   newVersion: HostTextSchema,
   isSecurity: z.boolean(),
+  keptBack: KeptBackSchema.optional().describe('Why an update does not install this version. Absent if it does.'),
 });
 export type PackageUpdate = z.infer<typeof PackageUpdateSchema>;
 
@@ -77,28 +98,49 @@ export const hasPendingRelease = ({ release }: HostUpdates, runningVersion: stri
   release !== undefined &&
   (!release.isInstalled || (runningVersion !== null && compareNatural(runningVersion, release.version) < 0));
 
+/** Says whether an update installs a package, such as "pending" or "kept back: held with apt-mark". */
+export const describePackageState = ({ keptBack }: PackageUpdate): string => {
+  if (keptBack === undefined) return 'pending';
+  return `kept back: ${KEPT_BACK_REASONS[keptBack.reason]}${keptBack.detail ? ` (${keptBack.detail})` : ''}`;
+};
+
+/** Returns a sentence for each reason why a host is not up to date even after its pending updates were installed. */
+export const listUpdateGaps = ({ checkError, staleReason, keptBack }: HostUpdates): string[] => [
+  ...(checkError === null ? [] : [`Updates may be missing, because a package source failed: ${checkError}`]),
+  ...(staleReason ? [`Updates may be missing: ${staleReason}.`] : []),
+  ...(keptBack ? [`Updates: ${formatCount(keptBack, 'kept back')}. The host's list of updates shows why.`] : []),
+];
+
 /**
  * Summarizes a host's updates for a table, such as "12 pending (3 security), reboot required".
  *
  * @param runningVersion - The version of Quorate that runs on the host, or null if it is unknown.
  */
 export const describeUpdates = (updates: HostUpdates, runningVersion: string | null): string => {
-  const { checkError, isBusy, rebootReason, release } = updates;
+  const { checkError, isBusy, rebootReason, release, staleReason } = updates;
   if (isBusy) return 'apt is running';
   const runsOtherVersion = release?.isInstalled && runningVersion !== null && runningVersion !== release.version;
   return [
     describePending(updates, runningVersion),
     ...(checkError ? ['last check failed'] : []),
+    ...(staleReason ? [staleReason] : []),
     ...(rebootReason ? ['reboot required'] : []),
     ...(release?.isInstalled === false ? [`Quorate ${release.version} available`] : []),
     ...(runsOtherVersion ? [`Quorate ${release.version} installed but ${runningVersion} running`] : []),
   ].join(', ');
 };
 
+const formatCount = ({ total, security }: NonNullable<HostUpdates['keptBack']>, state: string): string =>
+  `${total} ${state}${security > 0 ? ` (${security} security)` : ''}`;
+
 const describePending = (updates: HostUpdates, runningVersion: string | null): string => {
-  const { pending, security, readOnlyReason, checkError, checkedAt, release } = updates;
-  if (pending > 0) return `${pending} pending${security > 0 ? ` (${security} security)` : ''}`;
-  if (readOnlyReason !== null || checkError !== null) return 'unknown';
+  const { pending, security, keptBack, readOnlyReason, checkError, checkedAt, release, staleReason } = updates;
+  const counts = [
+    ...(pending > 0 ? [formatCount({ total: pending, security }, 'pending')] : []),
+    ...(keptBack ? [formatCount(keptBack, 'kept back')] : []),
+  ];
+  if (counts.length > 0) return counts.join(', ');
+  if (readOnlyReason !== null || checkError !== null || staleReason !== undefined) return 'unknown';
   if (checkedAt === null) return 'not checked yet';
   const runsRelease = release === undefined || (release.isInstalled && runningVersion === release.version);
   return runsRelease ? 'up to date' : 'no system updates';

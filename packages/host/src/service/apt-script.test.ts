@@ -6,11 +6,12 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { APT_SCRIPT } from './updates';
 
-const TOOLS = ['awk', 'cat', 'dirname', 'grep', 'mv', 'rm', 'touch'];
+const TOOLS = ['awk', 'cat', 'dirname', 'grep', 'mv', 'rm', 'tail', 'touch'];
 const FAKES = {
   sync: '',
   'apt-get': `case " $* " in
   *' update '*) echo "$FETCHED"; echo "$ERRORS" >&2; [ -z "$ERRORS" ] ;;
+  *' check '*) ;;
   *' --simulate '*) echo "$SIMULATION" ;;
   *) echo "ran apt-get $*" ;;
 esac`,

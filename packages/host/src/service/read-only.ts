@@ -4,14 +4,13 @@
  */
 import { HOST_CALLS, type HostCallName } from '@quorate/core/api/host-service';
 import { AppError } from '@quorate/core/errors/app-error';
-import { MAX_LISTED_PACKAGES } from '@quorate/core/hosts/updates';
 import { exec } from '@quorate/kit/exec';
+import { createUpdateQueries } from './apt';
 import type { HostContext, HostHandlers } from './context';
 import { describeContents, findListedUse, listBlockDisks } from './disks/block-devices';
 import { UNKNOWN_SMART } from './disks/smart';
 import { observeLinks } from './network/links';
 import { serveHostCalls } from './socket';
-import { cacheByAptState, simulateUpgrade } from './updates';
 
 const READ_ONLY = 'the lab never changes the computer that it runs on';
 const ENV = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C.UTF-8' };
@@ -25,7 +24,6 @@ const ENV = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C.UTF-8' };
 export const serveReadOnlyHost = (dir: string): Promise<() => Promise<void>> => {
   const reject = () => Promise.reject(new AppError('HOST_NOT_MANAGED', { message: READ_ONLY }));
   const run: HostContext['run'] = (file, args, options) => exec(file, args, { env: ENV, ...options });
-  const listPending = cacheByAptState(() => simulateUpgrade({ run }, dir));
   const lists: HostHandlers<'listDisks' | 'listUpdates' | 'observeNetwork'> = {
     listDisks: async () => ({
       disks: (await listBlockDisks()).map((disk) => ({
@@ -42,7 +40,7 @@ export const serveReadOnlyHost = (dir: string): Promise<() => Promise<void>> => 
       mounts: [],
       missingPackages: [],
     }),
-    listUpdates: async () => ({ packages: (await listPending()).slice(0, MAX_LISTED_PACKAGES) }),
+    listUpdates: createUpdateQueries({ run }, dir).listUpdates,
     observeNetwork: async () => ({
       // Without iproute2, the other lists still work.
       links: await observeLinks().catch(() => []),

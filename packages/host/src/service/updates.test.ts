@@ -5,7 +5,8 @@ import { updateCalls } from '@quorate/core/hosts/updates';
 import type { ExecResult } from '@quorate/kit/exec';
 import { silentLogger } from '@quorate/kit/logger';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { findNewerKernel, parseSimulation, readOfferedRelease, startUpdates } from './updates';
+import { parseSimulation } from './apt';
+import { readOfferedRelease, startUpdates } from './updates';
 
 describe('parseSimulation', () => {
   it('lists upgraded and new packages, and marks those of a security repository', () => {
@@ -78,15 +79,4 @@ it('does not report the previous error for a refresh that finishes during an obs
   });
   await writeFile(errorsFile, 'E: Failed to fetch');
   expect(await observe()).toMatchObject({ isBusy: false, checkError: null });
-});
-
-describe('findNewerKernel', () => {
-  it.each([
-    ['6.1.0-9-amd64', ['vmlinuz-6.1.0-9-amd64', 'vmlinuz-6.1.0-40-amd64', 'config-6.2.0-1-amd64'], '6.1.0-40-amd64'],
-    ['6.12.43+deb13-amd64', ['vmlinuz-6.12.43+deb13-amd64', 'vmlinuz-6.12.48+deb13-amd64'], '6.12.48+deb13-amd64'],
-    ['6.1.0-40-amd64', ['vmlinuz-6.1.0-9-amd64', 'vmlinuz-6.1.0-40-amd64'], null],
-    ['6.1.0-9-amd64', ['vmlinuz-6.1.0-40-cloud-amd64', 'vmlinuz-6.1.0-40-amd64.dpkg-tmp'], null],
-  ])('compares %s with %j', (running, files, expected) => {
-    expect(findNewerKernel(running, files)).toBe(expected);
-  });
 });

@@ -1,12 +1,11 @@
 /** Lists and installs the updates of the operating system, and releases of Quorate, with apt. */
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rm, stat } from 'node:fs/promises';
-import { release } from 'node:os';
+import { version as readKernelBuild, release } from 'node:os';
 import { join } from 'node:path';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import {
   type HostUpdates,
-  MAX_LISTED_PACKAGES,
   MAX_UPDATE_LOG_LENGTH,
   type OfferedRelease,
   OfferedReleaseSchema,
@@ -14,28 +13,30 @@ import {
   type UpdateRequest,
   type UpdateRun,
 } from '@quorate/core/hosts/updates';
-import { compareNatural } from '@quorate/core/text/natural-order';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
-import { readFileStamp } from '@quorate/kit/file-stamp';
 import { runLoop } from '@quorate/kit/loop';
-import { createMutex, shareNextRun } from '@quorate/kit/mutex';
+import { createMutex } from '@quorate/kit/mutex';
+import {
+  APT_GET,
+  cacheByAptState,
+  createUpdateQueries,
+  findNewerKernel,
+  LOCK_ERROR,
+  QUORATE_PACKAGES,
+  requireApt,
+  writePreferences,
+} from './apt';
 import { type HostContext, type HostHandlers, runOrThrow } from './context';
 
 const UNIT = 'quorate-host-update.service';
-const APT_GET = '/usr/bin/apt-get';
-const NO_APT = 'the host has no apt, so its updates must be installed with its own package manager';
-const QUORATE_PACKAGES = ['quorate', 'quorate-runtime', 'quorate-appliance'];
-/** Updates omit Quorate's packages. An upgrade installs them together, after it has checked the versions. */
-export const APT_PREFERENCES = `Package: ${QUORATE_PACKAGES.join(' ')}\nPin: version *\nPin-Priority: -1\n\n`;
 const DPKG_FORMAT = `\${db:Status-Status} \${Package} \${Version}\\n`;
 const ABSENT_PACKAGE = /^(not-installed|config-files) /;
 const QUORATE_PACKAGE = new RegExp(`^(${QUORATE_PACKAGES.join('|')})$`);
-/** What apt offers changes only if one of these paths does. */
-const APT_STATE = ['/var/lib/dpkg/status', '/var/lib/apt/lists', '/etc/apt/preferences', '/etc/apt/preferences.d'];
 const CEPH_CLIENT_PACKAGES = ['ceph-common', 'qemu-block-extra'];
 export const CEPH_PACKAGES = [...CEPH_CLIENT_PACKAGES, 'ceph-mgr', 'ceph-mon', 'ceph-osd', 'nftables', 'python3-rados'];
 const HOUR_MS = 3_600_000;
 const REFRESH_AFTER_MS = 24 * HOUR_MS;
+const STALE_AFTER_DAYS = 3;
 const KEEP_LOGS_MS = 90 * 24 * HOUR_MS;
 
 /**
@@ -45,10 +46,24 @@ const KEEP_LOGS_MS = 90 * 24 * HOUR_MS;
  */
 export const APT_SCRIPT = `export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l LC_ALL=C.UTF-8
 dir=$(dirname "$2")
-apt() { apt-get -q -y -o DPkg::Lock::Timeout=600 -o DPkg::Use-Pty=0 -o "Dir::Etc::Preferences=$dir/preferences" "$@"; }
+log=$2.log
+# Repeats a command for ten minutes while another program holds one of the locks of apt or dpkg.
+with_locks() {
+  attempts=0
+  until "$@"; do
+    status=$?
+    [ $((attempts += 1)) -le 120 ] && tail -n 4 "$log" | grep -qE '${LOCK_ERROR.source}' || return $status
+    echo 'Waiting for another program that uses apt or dpkg.' >&2
+    sleep 5
+  done
+}
+apt_once() { apt-get -q -y -o DPkg::Use-Pty=0 -o "Dir::Etc::Preferences=$dir/preferences" "$@"; }
+apt() { with_locks apt_once "$@"; }
+configure() { with_locks dpkg --force-confdef --force-confold --configure -a; }
+fetch_lists() { apt_once update --error-on=any 2> "$1" || { cat "$1"; return 1; }; }
 refresh() {
-  apt update --error-on=any 2> "$2.errors" && rm -f "$2.errors" "$dir/refresh-errors" && touch "$dir/refreshed" && return
-  cat "$2.errors"; mv "$2.errors" "$dir/refresh-errors"; return 1
+  with_locks fetch_lists "$2.errors" && rm -f "$2.errors" "$dir/refresh-errors" && touch "$dir/refreshed" && return
+  mv "$2.errors" "$dir/refresh-errors"; return 1
 }
 upgrade() {
   apt upgrade --with-new-pkgs -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold "$@"
@@ -83,13 +98,15 @@ download() {
 # The host is not drained, so no other installed package may be configured, upgraded or removed.
 # An explicit version overrides the pin. apt rejects a downgrade, a held package and a package that it cannot verify.
 install_quorate() {
+  # This waits for another program's installation, whose packages would count as unfinished.
+  apt check
   others=$(dpkg-query -W -f '${DPKG_FORMAT}' |
     awk '!/^installed / && !${ABSENT_PACKAGE} && $2 !~ ${QUORATE_PACKAGE} { printf " %s", $2 }')
   if [ -n "$others" ]; then
     echo "The installation of other packages has not finished:$others."
     echo 'Cancel the upgrade. Then update this host, or run "dpkg --configure -a" during a maintenance.'; return 1
   fi
-  dpkg --force-confdef --force-confold --configure -a
+  configure
   packages=$(dpkg-query -W -f '${DPKG_FORMAT}' ${QUORATE_PACKAGES.join(' ')} 2> /dev/null |
     awk -v version="$1" '!${ABSENT_PACKAGE} { print $2 "=" version }')
   plan=$(apt install --simulate $packages) || { echo "$plan"; return 1; }
@@ -106,15 +123,15 @@ case "$1" in
   install-ceph-client) add "$2" ${CEPH_CLIENT_PACKAGES.join(' ')} ;;
   refresh) refresh "$@" ;;
   download) download "$@" ;;
-  install) is_clean || dpkg --force-confdef --force-confold --configure -a; upgrade ;;
-esac >> "$2.log" 2>&1
+  install) is_clean || configure; upgrade ;;
+esac >> "$log" 2>&1
 echo $? > "$2.new" && sync "$2.new" && mv "$2.new" "$2.exit"
 `;
 
 export const startUpdates = async (context: HostContext) => {
   const dir = join(context.stateDir, 'updates');
   await mkdir(dir, { recursive: true });
-  const listPending = cacheByAptState(() => simulateUpgrade(context, dir));
+  const { readUpdates, listUpdates } = createUpdateQueries(context, dir);
   const findRelease = cacheByAptState(() => readOfferedRelease(context));
   const mutex = createMutex();
   const runUpdate = (run: UpdateRequest): Promise<UpdateRun> =>
@@ -130,52 +147,42 @@ export const startUpdates = async (context: HostContext) => {
     run: async () => {
       // Directly after an installation, other programs need apt's lock.
       if (!existsSync(APT_GET) || performance.now() < firstRefreshAt) return;
-      if (Date.now() - Number(await readRefreshedAt()) < REFRESH_AFTER_MS) return;
+      if (getAgeMs(await readRefreshedAt()) < REFRESH_AFTER_MS) return;
       await runUpdate({ id: `daily-${new Date().toISOString().slice(0, 10)}`, action: 'refresh' });
     },
   });
 
-  const handlers: HostHandlers<'listUpdates' | 'runUpdate'> = {
-    listUpdates: async () => ({ packages: (await listPending()).slice(0, MAX_LISTED_PACKAGES) }),
-    runUpdate,
-  };
+  const handlers: HostHandlers<'listUpdates' | 'runUpdate'> = { listUpdates, runUpdate };
   const observe = async (): Promise<HostUpdates> => {
     // The unit is queried first, so that a report that is not busy has the results of the last run.
     const { isBusy } = await readUnit(context);
     const errors = await readFileIfExists(join(dir, 'refresh-errors'));
     // If apt fails, the simulation below reports the reason.
     const offered = await findRelease().catch(() => null);
+    const refreshedAt = await readRefreshedAt();
     const common = {
       ...(offered && { release: offered }),
-      checkedAt: (await readRefreshedAt())?.toISOString() ?? null,
+      checkedAt: refreshedAt?.toISOString() ?? null,
       checkError: errors === null ? null : (/^E: (.+)/m.exec(errors)?.[1] ?? 'apt-get update failed').slice(0, 256),
       isBusy,
-      rebootReason: await findRebootReason(),
+      rebootReason: await findRebootReason(context),
     };
     try {
-      const packages = await listPending();
-      const security = packages.filter(({ isSecurity }) => isSecurity).length;
-      return { ...common, readOnlyReason: null, pending: packages.length, security };
+      const { pending, keptBack, hasLists } = await readUpdates();
+      const staleReason = findStaleReason(refreshedAt, hasLists);
+      return {
+        ...common,
+        readOnlyReason: null,
+        pending: pending.length,
+        security: countSecurity(pending),
+        ...(keptBack.length > 0 && { keptBack: { total: keptBack.length, security: countSecurity(keptBack) } }),
+        ...(staleReason !== null && { staleReason }),
+      };
     } catch (error) {
       return { ...common, readOnlyReason: toAppError(error).message.slice(0, 256), pending: 0, security: 0 };
     }
   };
   return { handlers, observe };
-};
-
-/**
- * Parses the output of `apt-get --simulate`, whose lines have the form `Inst NAME [OLD] (NEW ORIGINS [ARCH])`. A package
- * that has only a `Conf` line was left unconfigured by a failed installation, and is pending too.
- */
-export const parseSimulation = (output: string): PackageUpdate[] => {
-  const packages = new Map<string, PackageUpdate>();
-  for (const match of output.matchAll(/^(Inst|Conf) (\S+) (?:\[(\S+)\] )?\((\S+) (.*)\)/gm)) {
-    const [, action, name = '', oldVersion = null, newVersion = '', origins = ''] = match;
-    if (action === 'Conf' && packages.has(name)) continue;
-    const installedVersion = action === 'Conf' ? newVersion : oldVersion;
-    packages.set(name, { name, installedVersion, newVersion, isSecurity: /security/i.test(origins) });
-  }
-  return [...packages.values()].sort((a, b) => compareNatural(a.name, b.name));
 };
 
 /** Returns null unless the host has the package `quorate`, and apt offers one version for all of Quorate's packages. */
@@ -203,55 +210,25 @@ export const readOfferedRelease = async (context: Pick<HostContext, 'run'>): Pro
   return offered.data ?? null;
 };
 
-/** Returns the newest installed kernel of the running flavor if it is newer than the running one, and otherwise null. */
-export const findNewerKernel = (running: string, bootFiles: readonly string[]): string | null => {
-  const getFlavor = (version: string): string => /-([a-z][a-z0-9-]*)$/.exec(version)?.[1] ?? '';
-  const installed = bootFiles.flatMap((file) => /^vmlinuz-(.+)$/.exec(file)?.[1] ?? []);
-  const newest = installed
-    .filter((version) => getFlavor(version) === getFlavor(running))
-    .sort(compareNatural)
-    .at(-1);
-  return newest !== undefined && compareNatural(newest, running) > 0 ? newest : null;
+const countSecurity = (packages: readonly PackageUpdate[]): number =>
+  packages.filter(({ isSecurity }) => isSecurity).length;
+
+/** A time in the future comes from a wrong clock, so it does not count as recent. */
+const getAgeMs = (time: Date | null): number => Math.abs(Date.now() - Number(time));
+
+const findStaleReason = (refreshedAt: Date | null, hasLists: boolean): string | null => {
+  if (refreshedAt === null) return null;
+  if (!hasLists) return 'apt has no package lists';
+  return getAgeMs(refreshedAt) > STALE_AFTER_DAYS * 24 * HOUR_MS ? `not checked for ${STALE_AFTER_DAYS} days` : null;
 };
 
-const findRebootReason = async (): Promise<string | null> => {
-  const kernel = findNewerKernel(release(), await readdir('/boot').catch(() => []));
-  if (kernel !== null) return `kernel ${kernel} is installed, but ${release()} is running`.slice(0, 256);
+const findRebootReason = async (context: HostContext): Promise<string | null> => {
+  const running = { release: release(), build: readKernelBuild() };
+  const kernel = await findNewerKernel(context, running, await readdir('/boot').catch(() => []));
+  if (kernel !== null) return kernel.slice(0, 256);
   if (!existsSync('/run/reboot-required')) return null;
   const packages = new Set((await readFileIfExists('/run/reboot-required.pkgs'))?.match(/\S+/g));
   return `${[...packages].join(', ') || 'an updated package'} requested a reboot`.slice(-256);
-};
-
-const requireApt = (): void => {
-  if (!existsSync(APT_GET)) throw new AppError('UNSUPPORTED', { message: NO_APT });
-};
-
-/** apt reads only one main preferences file, so the administrator's own file is appended to Quorate's. */
-const writePreferences = async (dir: string): Promise<string> => {
-  const file = join(dir, 'preferences');
-  await writeFileAtomic(file, APT_PREFERENCES + ((await readFileIfExists('/etc/apt/preferences')) ?? ''));
-  return file;
-};
-
-/** apt takes seconds, so a result is kept until the installed or the available packages change. */
-export const cacheByAptState = <Result>(read: () => Promise<Result>) => {
-  let cached: { readonly stamp: string; readonly result: Result } | null = null;
-  return shareNextRun(async (): Promise<Result> => {
-    requireApt();
-    const stamp = (await Promise.all(APT_STATE.map(readFileStamp))).join();
-    if (cached?.stamp !== stamp) cached = { stamp, result: await read() };
-    return cached.result;
-  });
-};
-
-/** Lists the pending updates without changing the host. Writes apt's preferences to `dir`. */
-export const simulateUpgrade = async (context: Pick<HostContext, 'run'>, dir: string): Promise<PackageUpdate[]> => {
-  const preferences = `Dir::Etc::Preferences=${await writePreferences(dir)}`;
-  const output = await runOrThrow(context, [APT_GET, '--simulate', '-o', preferences, 'upgrade', '--with-new-pkgs'], {
-    timeoutMs: 50_000,
-    maxBytes: 4 * 2 ** 20,
-  });
-  return parseSimulation(output);
 };
 
 const readUnit = async (context: HostContext) => {

@@ -2,7 +2,7 @@
 
 import type { HostReport } from '@quorate/core/api/host-service';
 import type { Host } from '@quorate/core/api/hosts';
-import { describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
+import { describePackageState, describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
 import { useQuery } from '@tanstack/react-query';
 import { ReadFailure } from '../../components/failure-notice';
 import { TimeText } from '../../components/time-text';
@@ -25,6 +25,7 @@ const COLUMNS: Column<PackageUpdate>[] = [
     sortValue: ({ isSecurity }) => Number(isSecurity),
     isDescendingFirst: true,
   },
+  { header: 'State', cell: (update) => capitalize(describePackageState(update)), sortValue: describePackageState },
 ];
 
 /** The tab of a host that shows its operating system and its pending updates. */
@@ -33,7 +34,7 @@ export const SystemPanel = ({ name }: { readonly name: string }) => (
     {(report, problem, quorateVersion) => (
       <>
         <SystemFacts {...report} quorateVersion={quorateVersion} />
-        {problem === null && report.updates.pending > 0 && <PendingUpdates name={name} />}
+        {problem === null && (report.updates.pending > 0 || report.updates.keptBack) && <PendingUpdates name={name} />}
       </>
     )}
   </ManagedHost>

@@ -21,7 +21,8 @@ import { StartOperationDialog } from './operation-dialogs';
 export const UpdateState = ({ host }: { readonly host: Host | undefined }) => {
   if (!host?.isOnline) return null;
   const updates = host.problem === null ? host.report?.updates : undefined;
-  const needsAction = updates && (updates.security > 0 || updates.rebootReason !== null || updates.checkError !== null);
+  const securityCount = (updates?.security ?? 0) + (updates?.keptBack?.security ?? 0);
+  const needsAction = securityCount > 0 || updates?.rebootReason || updates?.checkError || updates?.staleReason;
   const text = updates ? capitalize(describeUpdates(updates, host.quorateVersion)) : 'Not managed';
   return (
     <PageLink

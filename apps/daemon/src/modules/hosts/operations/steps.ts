@@ -3,7 +3,7 @@
 import type { HostStep } from '@quorate/core/api/host-operations';
 import { isUp } from '@quorate/core/cluster/member';
 import { toAppError } from '@quorate/core/errors/app-error';
-import { hasPendingRelease } from '@quorate/core/hosts/updates';
+import { hasPendingRelease, listUpdateGaps } from '@quorate/core/hosts/updates';
 import { poolCalls } from '@quorate/core/storage/pool-calls';
 import { downtimeError, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { withTimeout } from '@quorate/kit/abort';
@@ -59,13 +59,13 @@ const download: Step = async (deps, input) => {
   if (unfinished !== null) return unfinished;
   const { report, problem } = await deps.inventory.refresh(input.host.name, input.signal);
   if (report === null) return { kind: 'wait', detail: problem?.message ?? '' };
-  const { pending, rebootReason, readOnlyReason, checkError } = report.updates;
+  const { pending, rebootReason, readOnlyReason } = report.updates;
   if (readOnlyReason !== null) return { kind: 'fail', message: readOnlyReason };
-  const notes = checkError === null ? [] : [`Updates may be missing, because a package source failed: ${checkError}`];
+  const notes = listUpdateGaps(report.updates);
   if (pending > 0 || rebootReason !== null) return { kind: 'continue', step: 'check', notes };
   const isBehind = hasPendingRelease(report.updates, getRunningVersion(input.host));
   const result = isBehind ? 'The host has no system updates.' : 'The host is up to date.';
-  return { kind: 'finish', state: 'skipped', notes: checkError === null ? [result] : notes };
+  return { kind: 'finish', state: 'skipped', notes: notes.length === 0 ? [result] : notes };
 };
 
 /** Returns the outcome for a host that must not go down now, or null if it may. */

@@ -2,7 +2,7 @@
 import { Gauge, Registry } from 'prom-client';
 import type { HostRecord } from './reports';
 
-/** Renders the stored reports. The number of updates is absent for a host that cannot list them. */
+/** Renders the stored reports. The numbers include packages that are kept back, and are absent if apt fails. */
 export const renderUpdateMetrics = (records: readonly HostRecord[]): Promise<string> => {
   const registry = new Registry();
   const createGauge = (name: string, help: string) =>
@@ -14,8 +14,8 @@ export const renderUpdateMetrics = (records: readonly HostRecord[]): Promise<str
     if (report === null) continue;
     reboot.labels(name).set(Number(report.updates.rebootReason !== null));
     if (report.updates.readOnlyReason !== null) continue;
-    pending.labels(name).set(report.updates.pending);
-    security.labels(name).set(report.updates.security);
+    pending.labels(name).set(report.updates.pending + (report.updates.keptBack?.total ?? 0));
+    security.labels(name).set(report.updates.security + (report.updates.keptBack?.security ?? 0));
   }
   return registry.metrics();
 };
