@@ -27,7 +27,9 @@ describe('the network of a real host', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     [a, b] = await Promise.all([addNode('a', { extraNics: 1 }), addNode('b')]);
     for (const host of [a, b])
       await host.run('systemctl enable --now systemd-networkd; systemctl mask systemd-networkd-wait-online');
-    await change('create a bond0 --type bond --ports eth0,eth1');
+    await change('create a bond0 --type bond --ports eth0,eth1 --primary eth0 --up-delay-ms 200');
+    expect(await a.run('cd /sys/class/net/bond0/bonding; cat primary updelay')).toBe('eth0\n200');
+    expect(await a.run('cat /etc/systemd/network/05-quorate-eth1.network')).toContain('PermanentMACAddress=');
     expect(await a.run('ip -brief address show bond0')).toContain(a.address);
     await a.run('ip link set eth0 down');
     await waitForScript(b, `ping -c 1 -W 2 ${a.address}`);

@@ -99,8 +99,9 @@ describe('the installer image', { timeout: 4 * SERVER_TIMEOUT_MS }, () => {
     await enter(first, /Host name: /, 'host-1');
     await enter(first, /connected\nNIC.*: /, '');
     await enter(first, /VLAN ID.*: /, '');
+    await enter(first, /MTU.*: /, '');
     await enter(first, /Address.*: /, `${FIRST_ADDRESS}/24`);
-    await enter(first, /Gateway.*: /, '192.0.2.1');
+    await enter(first, /Gateway.*: /, `${SUBNET}.255`);
     await enter(first, /Error: the gateway.*Gateway.*: /s, GATEWAY);
     await enter(first, /DNS servers.*: /, '');
     await enter(first, /Root password.*: /, PASSWORD);

@@ -2,9 +2,8 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { findInterface } from '@quorate/core/hosts/network/config';
-import { NETWORK_FILE_PREFIX, renderNetworkFiles } from '@quorate/core/hosts/network/render';
-import type { HostLink } from '@quorate/core/hosts/network/report';
+import { listNicAddresses } from '@quorate/core/hosts/network/nics';
+import { renderNetworkFiles } from '@quorate/core/hosts/network/render';
 import { withConfigFile } from '../service/network/files';
 import { isUefi } from './disks';
 import type { Installation } from './settings';
@@ -61,10 +60,8 @@ export const renderHostFiles = (
   fileSystems: readonly FileSystem[],
   boot: BootFacts,
 ): Record<string, HostFile> => {
-  const networkFiles = [
-    ...Object.entries(withConfigFile(renderNetworkFiles(network, links), network)),
-    ...links.filter(({ name }) => findInterface(network, name) !== undefined).flatMap(renderLinkFile),
-  ];
+  const nics = listNicAddresses(network, links);
+  const networkFiles = Object.entries(withConfigFile(renderNetworkFiles(network, links, nics), network, nics));
   const mounts = fileSystems.map(
     ({ role, uuid, type }) => `UUID=${uuid} ${MOUNT_POINTS[role]} ${type} ${MOUNT_OPTIONS[role]}\n`,
   );
@@ -88,15 +85,6 @@ export const renderHostFiles = (
   const withMode = (files: Record<string, string>, mode: number) =>
     Object.entries(files).map(([path, text]) => [path, { text, mode }] as const);
   return Object.fromEntries([...withMode(readable, 0o644), ...withMode(secret, 0o600)]);
-};
-
-/**
- * Keeps a NIC's name, which a new PCI card or a new kernel could otherwise change. A name that the kernel itself assigns
- * cannot be kept. See systemd.link(5).
- */
-const renderLinkFile = ({ name, macAddress }: HostLink): (readonly [string, string])[] => {
-  const text = `[Match]\nPermanentMACAddress=${macAddress}\n\n[Link]\nName=${name}\n`;
-  return /^eth\d+$/.test(name) ? [] : [[`${NETWORK_FILE_PREFIX}-${name}.link`, text]];
 };
 
 /** systemd starts a login prompt on every console of the kernel's command line. */

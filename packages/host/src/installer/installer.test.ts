@@ -19,7 +19,7 @@ const toDisk = (letter: string, { size = 500e9, ...fields }: Partial<TargetDisk>
 const toNic = (number: number, state: HostLink['state']): HostLink => ({
   ...{ name: `eno${number}`, type: 'ethernet', macAddress: `52:54:00:00:00:0${number}`, state, speedMbps: null },
   ...{ driver: 'igb', mtu: 1500, maxMtu: 9000, master: null, addresses: [], dynamicAddresses: [], routes: [] },
-  ...{ dns: [], searchDomains: [], ntp: [], networkFile: null },
+  ...{ dns: [], searchDomains: [], ntp: [], networkFile: null, permanentMacAddress: `52:54:00:00:00:0${number}` },
 });
 
 const hardware: Hardware = {
@@ -52,7 +52,8 @@ describe('the settings of an installation', () => {
     [{ network: { ...network, interfaces: ['eno1', '52:54:00:00:00:01'] } }, 'listed twice'],
     [{ network: { ...network, address: '192.0.2.11' } }, 'with a prefix length'],
     [{ network: { ...network, address: '192.0.2.255/24' } }, 'is not a host address'],
-    [{ network: { ...network, gateway: '198.51.100.1' } }, 'is not in a subnet'],
+    [{ network: { ...network, gateway: '2001:db8::1' } }, 'the same IP version'],
+    [{ network: { ...network, mtu: 9216 } }, 'eno1 supports an MTU of at most 9000'],
     [{ network: { ...network, address: 'dhcp' } }, 'requires a static address'],
     [{ network: { ...network, bond_mode: '802.3ad' } }, 'at least two interfaces'],
     [{ network: { ...network, ntp: ['a b'] } }, 'must be a host name'],
@@ -106,11 +107,19 @@ describe("the host's files", () => {
 
   it('puts the bridge on a VLAN of a bond, with the MAC address of the first NIC', () => {
     const files = render({
-      network: { interfaces: ['eno2', 'eno1'], bond_mode: '802.3ad', vlan: 20, address: 'dhcp' },
+      network: {
+        interfaces: ['eno2', 'eno1'],
+        bond_mode: '802.3ad',
+        bond_lacp_rate: 'fast',
+        vlan: 20,
+        mtu: 9000,
+        address: 'dhcp',
+      },
     });
     const read = (name: string) => files[`/etc/systemd/network/05-quorate-${name}`]?.text;
     expect(read('eno1.network')).toContain('Bond=bond0');
-    expect(read('eno1.link')).toMatch(/PermanentMACAddress=52:54:00:00:00:01.*Name=eno1/s);
+    expect(read('eno1.network')).toMatch(/PermanentMACAddress=52:54:00:00:00:01.*MTUBytes=9000/s);
+    expect(read('bond0.netdev')).toContain('LACPTransmitRate=fast');
     expect(read('bond0.netdev')).toContain('Mode=802.3ad');
     expect(read('bond0.network')).toContain('VLAN=vlan20');
     expect(read('vlan20.network')).toContain('Bridge=br0');
@@ -158,7 +167,7 @@ describe('the questions', () => {
   it('asks again after each wrong entry, and shows no secret and no control sequence of a disk', async () => {
     const { result, transcript, remaining } = await converse([
       ...['', '9', '/dev/sde', '1 4', '1 2', 'Host 1', 'host-1', 'eth9', '1,2', 'lacp', '802.3ad', '5000', 'x', ''],
-      ...['192.0.2.11', '192.0.2.11/24', '198.51.100.1', '192.0.2.1', 'dns', ''],
+      ...['9216', '9000', '192.0.2.11', '192.0.2.11/24', '192.0.2.255', '198.51.100.1', 'dns', ''],
       ...['', '', 'short', PASSWORD, 'other', PASSWORD, PASSWORD, 'key', '', 'qri_x', ''],
       ...['yes', 'SERIAL-b', '', 'install'],
     ]);
@@ -166,11 +175,14 @@ describe('the questions', () => {
     expect(result).toMatchObject({
       disks: hardware.disks.slice(0, 2),
       hostname: 'host-1',
-      network: { interfaces: [{}, {}, { mode: '802.3ad' }, { addresses: ['192.0.2.11/24'], dns: ['192.0.2.1'] }] },
+      network: {
+        interfaces: [{}, {}, { mode: '802.3ad' }, { addresses: ['192.0.2.11/24'], mtu: 9000, dns: ['198.51.100.1'] }],
+      },
       root: { password: { text: PASSWORD, isHash: false }, sshKeys: [] },
       invitation: null,
     });
-    expect(transcript.match(/^Error: /gm)).toHaveLength(19);
+    expect(transcript.match(/^Error: /gm)).toHaveLength(20);
+    expect(transcript).toContain('Warning: The gateway 198.51.100.1 is not in a subnet');
     expect(transcript).toMatch(/WILL BE ERASED.*\n.*sda.*\n.*is blank\n.*sdb.*\n.*contains xfs/);
     expect(transcript).toContain('bond0 (802.3ad), br0');
     expect(transcript).toContain('Warning: /dev/sdc has another installation');
@@ -179,7 +191,7 @@ describe('the questions', () => {
   });
 
   it('suggests the connected NIC and DHCP, and returns nothing without the confirmation', async () => {
-    const entries = ['1', 'host-1', '', '', '', '', SSH_KEY, ''];
+    const entries = ['1', 'host-1', '', '', '', '', '', SSH_KEY, ''];
     expect((await converse([...entries, 'y'])).result).toBe('CANCELLED');
     expect((await converse([...entries, 'install'])).result).toMatchObject({
       network: { interfaces: [{ name: 'eno2' }, { name: 'br0', dhcp: true }] },

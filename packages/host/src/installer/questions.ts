@@ -6,6 +6,7 @@ import { PASSWORD_LENGTH } from '@quorate/core/access/password';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { findInterface, listGateways } from '@quorate/core/hosts/network/config';
 import type { HostLink } from '@quorate/core/hosts/network/report';
+import { listGatewayWarnings } from '@quorate/core/hosts/network/validate';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { formatBytes } from '@quorate/core/text/format';
 import { planPartitions, type TargetDisk } from './disks';
@@ -74,6 +75,7 @@ export const describeInstallation = (installation: Installation, allDisks: reado
       .join(', '),
     Address: bridge?.dhcp ? 'DHCP' : bridge?.addresses.join(),
     Gateway: listGateways(bridge?.routes ?? []).join(),
+    MTU: bridge?.mtu,
     'DNS servers': bridge?.dns.join(', '),
     'NTP servers': bridge?.ntp.join(', '),
     Clock: `${new Date().toISOString().slice(0, 16).replace('T', ' ')} UTC (certificates require the correct time)`,
@@ -86,6 +88,7 @@ export const describeInstallation = (installation: Installation, allDisks: reado
   return [
     '\nSummary',
     ...Object.entries(rows).flatMap(([name, value]) => (value ? [`  ${`${name}:`.padEnd(13)} ${value}`] : [])),
+    ...(bridge === undefined ? [] : listGatewayWarnings(bridge, [])).map((warning) => `\nWarning: ${warning}`),
     '\nALL DATA ON THESE DISKS WILL BE ERASED. No other disk is changed.',
     ...disks.map((disk) => `  ${describeDisk(disk, 2)}`),
     ...others.map(
@@ -178,9 +181,13 @@ const askForNetwork = async (dialog: Dialog, links: readonly HostLink[]): Promis
     planNetwork(settings, links);
     return settings;
   };
+  const withMtu = await ask('MTU [1500]: ', (text) => {
+    const mtu = parseSetting(shape.mtu, text === '' ? undefined : Number(text), 'the MTU');
+    return checked({ interfaces, ...bond, vlan, mtu, address: 'dhcp', dns: [] });
+  });
   const withAddress = await ask('Address with prefix length, such as 192.0.2.11/24 [dhcp]: ', (text) => {
     const address = parseSetting(shape.address, text.toLowerCase() || 'dhcp', 'the address');
-    return checked({ interfaces, ...bond, vlan, address, dns: [] });
+    return checked({ ...withMtu, address });
   });
   if (withAddress.address === 'dhcp') return withAddress;
   const withGateway = await ask('Gateway (optional): ', (text) =>

@@ -5,9 +5,11 @@
 import { checkPassword } from '@quorate/core/access/password';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import {
+  BOND_HASH_POLICIES,
   BOND_MODES,
   type HostNetworkConfig,
   HostNetworkConfigSchema,
+  LACP_RATES,
   toGatewayRoutes,
 } from '@quorate/core/hosts/network/config';
 import type { HostLink } from '@quorate/core/hosts/network/report';
@@ -36,6 +38,13 @@ export const HostNameSchema = z
 export const NetworkSettingsSchema = z.strictObject({
   interfaces: z.array(z.string()).min(1, 'must name at least one NIC').max(4, 'must name at most four NICs'),
   bond_mode: z.enum(BOND_MODES).optional(),
+  bond_hash_policy: z.enum(BOND_HASH_POLICIES).optional(),
+  bond_lacp_rate: z.enum(LACP_RATES).optional(),
+  mtu: z
+    .int('must be a number from 1280 to 9216')
+    .min(1280, 'must be at least 1280')
+    .max(9216, 'must be at most 9216')
+    .optional(),
   vlan: z
     .int('must be a number from 1 to 4094')
     .min(1, 'must be at least 1')
@@ -190,16 +199,18 @@ export const selectDisks = (names: readonly string[], available: readonly Target
  * @throws AppError `INVALID_INPUT` or `HOST_NETWORK_INVALID`.
  */
 export const planNetwork = (settings: NetworkSettings, links: readonly HostLink[]): HostNetworkConfig => {
-  const { address, gateway, dns, ntp, vlan, bond_mode: mode } = settings;
+  const { address, gateway, dns, ntp, vlan, mtu } = settings;
+  const bond = { mode: settings.bond_mode, hashPolicy: settings.bond_hash_policy, lacpRate: settings.bond_lacp_rate };
   const nics = selectNics(settings.interfaces, links);
   const isDhcp = address === 'dhcp';
   if (isDhcp && gateway !== undefined) throw invalid('network.gateway requires a static address');
-  if (mode !== undefined && nics.length === 1) throw invalid('network.bond_mode requires at least two interfaces');
+  if (Object.values(bond).some(Boolean) && nics.length === 1)
+    throw invalid('the settings of a bond require at least two interfaces');
   const uplink = nics.length > 1 ? BOND : nics[0];
   const port = vlan === undefined ? uplink : `vlan${vlan}`;
   const interfaces = [
     ...nics.map((name) => ({ type: 'ethernet', name })),
-    ...(nics.length > 1 ? [{ type: 'bond', name: BOND, ports: nics, mode }] : []),
+    ...(nics.length > 1 ? [{ type: 'bond', name: BOND, ports: nics, ...bond }] : []),
     ...(vlan === undefined ? [] : [{ type: 'vlan', name: port, parent: uplink, vlanId: vlan }]),
     {
       type: 'bridge',
@@ -211,7 +222,11 @@ export const planNetwork = (settings: NetworkSettings, links: readonly HostLink[
       dns,
       ntp,
     },
-  ];
+  ]
+    // A port gets the MTU of its bridge or bond, but the parent of a VLAN needs its own.
+    .map((entry) =>
+      entry.name === LAN_BRIDGE || (entry.name === uplink && uplink !== port) ? { ...entry, mtu } : entry,
+    );
   const config = parseSetting(HostNetworkConfigSchema, { interfaces }, 'the network');
   const readOnly = { network: null, dns: null, ntp: null };
   requireValidNetwork(config, { links: [...links], config: { interfaces: [] }, revision: '', trial: null, readOnly });

@@ -107,7 +107,7 @@ const ConnectLanDialog = ({ onClose }: { readonly onClose: () => void }) => {
         </WarningText>
       ))}
       {data?.plans.map((plan) => (
-        <details key={plan.host} open={data.plans.length === 1}>
+        <details key={plan.host} open={data.plans.length === 1 || plan.warnings.length > 0}>
           <summary className="w-fit rounded-sm font-medium text-accent select-none">Changes on {plan.host}</summary>
           <PlanChanges plan={plan} />
         </details>

@@ -1,12 +1,14 @@
 'use client';
 
 import type { PlanHostNetworkInput } from '@quorate/core/api/host-networks';
+import { MODES_WITH_PRIMARY } from '@quorate/core/hosts/network/bond';
 import {
   BOND_HASH_POLICIES,
   BOND_MODES,
   type HostInterface,
   HostInterfaceSchema,
   HostRouteSchema,
+  LACP_RATES,
 } from '@quorate/core/hosts/network/config';
 import { putInterface } from '@quorate/core/hosts/network/edit';
 import type { HostLink, HostNetworkReport } from '@quorate/core/hosts/network/report';
@@ -132,10 +134,7 @@ const LayerFields = ({ draft, links }: { readonly draft: InterfaceDraft; readonl
         <p className="text-xs text-soft">A new port passes its addresses, routes and servers to the {type}.</p>
       </fieldset>
       {type === 'bond' ? (
-        <div className="grid grid-cols-2 gap-3">
-          <FormSelect control={control} name="mode" label="Mode" options={toOptions(BOND_MODES)} />
-          <FormSelect control={control} name="hashPolicy" label="Hash policy" options={toOptions(BOND_HASH_POLICIES)} />
-        </div>
+        <BondFields draft={draft} />
       ) : (
         <>
           <FormText
@@ -151,6 +150,33 @@ const LayerFields = ({ draft, links }: { readonly draft: InterfaceDraft; readonl
         </>
       )}
     </>
+  );
+};
+
+const BondFields = ({ draft: { mode, ports } }: { readonly draft: InterfaceDraft }) => {
+  const { control } = useFormContext<InterfaceDraft>();
+  const number = { control, inputMode: 'numeric', mono: true } as const;
+  return (
+    <div className="grid grid-cols-2 items-start gap-3">
+      <FormSelect control={control} name="mode" label="Mode" options={toOptions(BOND_MODES)} />
+      <FormSelect control={control} name="hashPolicy" label="Hash policy" options={toOptions(BOND_HASH_POLICIES)} />
+      {mode === '802.3ad' && (
+        <FormSelect control={control} name="lacpRate" label="LACP rate" options={toOptions(LACP_RATES)} />
+      )}
+      {MODES_WITH_PRIMARY.includes(mode) && (
+        <FormSelect
+          control={control}
+          name="primary"
+          label="Primary port"
+          options={[{ value: '', label: 'None' }, ...toOptions(ports)]}
+        />
+      )}
+      <FormText {...number} name="minLinks" label="Minimum links" placeholder="0" />
+      <FormText {...number} name="monitorIntervalMs" label="Check interval (ms)" placeholder="100" />
+      <FormText control={control} name="arpTargets" label="ARP targets" placeholder="Use the carrier" mono />
+      <FormText {...number} name="upDelayMs" label="Up delay (ms)" placeholder="0" />
+      <FormText {...number} name="downDelayMs" label="Down delay (ms)" placeholder="0" />
+    </div>
   );
 };
 

@@ -1,4 +1,5 @@
 /** Converts between the settings of a host's interface and the values of its form. */
+import { MODES_WITH_PRIMARY } from '@quorate/core/hosts/network/bond';
 import {
   type HostInterface,
   type HostInterfaceSchema,
@@ -29,12 +30,38 @@ export const toInterfaceDraft = (entry: HostInterface | null) => ({
   searchDomains: entry?.searchDomains.join(' ') ?? '',
   ntp: entry?.ntp.join(' ') ?? '',
   ports: entry !== null && 'ports' in entry ? entry.ports : [],
-  mode: entry?.type === 'bond' ? entry.mode : 'active-backup',
-  hashPolicy: entry?.type === 'bond' ? entry.hashPolicy : 'layer2',
+  ...toBondDraft(entry?.type === 'bond' ? entry : undefined),
   parent: entry?.type === 'vlan' ? entry.parent : '',
   vlanId: entry?.type === 'vlan' ? String(entry.vlanId) : '',
   vlans: entry?.type === 'bridge' ? entry.vlans.join(' ') : '',
   stp: entry?.type === 'bridge' && entry.stp,
+});
+
+const toBondDraft = (bond: Extract<HostInterface, { type: 'bond' }> | undefined) => ({
+  mode: bond?.mode ?? 'active-backup',
+  hashPolicy: bond?.hashPolicy ?? 'layer2',
+  lacpRate: bond?.lacpRate ?? 'slow',
+  minLinks: String(bond?.minLinks ?? ''),
+  primary: bond?.primary ?? '',
+  monitorIntervalMs: String(bond?.monitorIntervalMs ?? ''),
+  upDelayMs: String(bond?.upDelayMs ?? ''),
+  downDelayMs: String(bond?.downDelayMs ?? ''),
+  arpTargets: bond?.arpTargets?.join(' ') ?? '',
+});
+
+const toOptionalNumber = (text: string) => (text.trim() === '' ? undefined : toNumber(text));
+
+/** Omits the options that the mode does not use, because the form hides them. */
+const toBondInput = ({ mode, hashPolicy, lacpRate, primary, ...draft }: InterfaceDraft) => ({
+  mode,
+  hashPolicy,
+  lacpRate: mode === '802.3ad' && lacpRate === 'fast' ? lacpRate : undefined,
+  minLinks: toOptionalNumber(draft.minLinks),
+  primary: MODES_WITH_PRIMARY.includes(mode) && draft.ports.includes(primary) ? primary : undefined,
+  monitorIntervalMs: toOptionalNumber(draft.monitorIntervalMs),
+  upDelayMs: toOptionalNumber(draft.upDelayMs),
+  downDelayMs: toOptionalNumber(draft.downDelayMs),
+  arpTargets: draft.arpTargets.trim() === '' ? undefined : toList(draft.arpTargets),
 });
 
 /** The settings that the form does not show keep the values of `original`. */
@@ -51,14 +78,14 @@ export const toInterfaceInput = (
     dhcpIaid: original?.dhcpIaid,
     ipv6Auto: draft.ipv6Auto,
     routes: [...toGatewayRoutes(toList(draft.gateways), original?.routes ?? []), ...routeLines.map(parseRoute)],
-    mtu: draft.mtu.trim() === '' ? undefined : toNumber(draft.mtu),
+    mtu: toOptionalNumber(draft.mtu),
+    macAddress: original?.macAddress,
     dns: toList(draft.dns),
     searchDomains: toList(draft.searchDomains),
     ntp: toList(draft.ntp),
   };
-  const macAddress = original !== null && 'ports' in original ? original.macAddress : undefined;
-  if (type === 'bridge') return { ...common, type, ports, macAddress, stp: draft.stp, vlans: toList(draft.vlans) };
-  if (type === 'bond') return { ...common, type, ports, macAddress, mode: draft.mode, hashPolicy: draft.hashPolicy };
+  if (type === 'bridge') return { ...common, type, ports, stp: draft.stp, vlans: toList(draft.vlans) };
+  if (type === 'bond') return { ...common, type, ports, ...toBondInput(draft) };
   if (type === 'vlan') return { ...common, type, parent: draft.parent, vlanId: toNumber(draft.vlanId) };
   return { ...common, type };
 };

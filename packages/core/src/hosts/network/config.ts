@@ -5,12 +5,21 @@
 
 import * as z from 'zod';
 import { canonicalAddress } from '../../text/address';
-import { isIpv6, isNetworkCidr } from '../../text/ip-ranges';
+import { cidrContains, isIpv6, isNetworkCidr } from '../../text/ip-ranges';
 import { UnicastMacSchema } from '../../text/mac-address';
 
 export const DEFAULT_MTU = 1500;
-export const BOND_MODES = ['active-backup', '802.3ad', 'balance-xor', 'balance-tlb', 'balance-alb'] as const;
-export const BOND_HASH_POLICIES = ['layer2', 'layer2+3', 'layer3+4'] as const;
+export const BOND_MODES = [
+  'active-backup',
+  '802.3ad',
+  'balance-xor',
+  'balance-tlb',
+  'balance-alb',
+  'balance-rr',
+  'broadcast',
+] as const;
+export const BOND_HASH_POLICIES = ['layer2', 'layer2+3', 'layer3+4', 'encap2+3', 'encap3+4'] as const;
+export const LACP_RATES = ['slow', 'fast'] as const;
 
 /** Names become parts of file names and commands, so they contain no wildcard, slash or space. */
 export const InterfaceNameSchema = z
@@ -50,6 +59,9 @@ const commonFields = {
     .max(9216)
     .optional()
     .describe('MTU in bytes. The default is 1500. A port has the MTU of its bridge or bond.'),
+  macAddress: UnicastMacSchema.optional().describe(
+    'The default is the permanent address of a NIC, or the address of the first port or of the parent.',
+  ),
   addresses: z.array(CidrSchema).max(16).default([]).describe('Static addresses, such as 10.0.0.5/24.'),
   dhcp: z.boolean().default(false).describe('Requests an IPv4 address with DHCP.'),
   dhcpIaid: z
@@ -67,7 +79,7 @@ const commonFields = {
     .describe('NTP servers. They replace those from DHCP.'),
 };
 const PortsSchema = z.array(InterfaceNameSchema).max(16);
-const macAddress = UnicastMacSchema.optional().describe('The default is the MAC address of the first port.');
+const milliseconds = z.number().int().min(0).max(600_000).optional();
 
 export const HostInterfaceSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('ethernet'), ...commonFields }),
@@ -77,7 +89,17 @@ export const HostInterfaceSchema = z.discriminatedUnion('type', [
     ports: PortsSchema.min(1),
     mode: z.enum(BOND_MODES).default('active-backup'),
     hashPolicy: z.enum(BOND_HASH_POLICIES).default('layer2'),
-    macAddress,
+    lacpRate: z.enum(LACP_RATES).optional().describe('How often the switch sends LACP packets. The default is slow.'),
+    minLinks: z.number().int().min(0).max(16).optional().describe('Ports that an 802.3ad bond needs to have a link.'),
+    primary: InterfaceNameSchema.optional().describe('The port that is active whenever it has a link.'),
+    monitorIntervalMs: milliseconds.describe('Time between checks of the ports. The default is 100, and 0 is never.'),
+    upDelayMs: milliseconds.describe('Time for which a port must have a link before it is used.'),
+    downDelayMs: milliseconds.describe('Time after which a port without a link is no longer used.'),
+    arpTargets: z
+      .array(z.ipv4('must be an IPv4 address'))
+      .max(16)
+      .optional()
+      .describe('Checks the ports with ARP requests to these addresses, instead of by their carrier.'),
   }),
   z.strictObject({ type: z.literal('vlan'), ...commonFields, parent: InterfaceNameSchema, vlanId: VlanIdSchema }),
   z.strictObject({
@@ -90,7 +112,6 @@ export const HostInterfaceSchema = z.discriminatedUnion('type', [
       .max(64)
       .default([])
       .describe('Tagged VLANs that the ports carry, such as 20 or 2-4094. With any, the bridge is VLAN-aware.'),
-    macAddress,
   }),
 ]);
 export type HostInterface = z.output<typeof HostInterfaceSchema>;
@@ -126,11 +147,14 @@ export const isGatewayRoute = (route: HostRoute): boolean => isDefaultRoute(rout
 
 /** Returns the default routes through these gateways. A route keeps the metric that it has in `current`. */
 export const toGatewayRoutes = (gateways: readonly string[], current: readonly HostRoute[]): HostRoute[] =>
-  gateways.map((via) => {
+  [...new Set(gateways)].flatMap((via) => {
+    const existing = current.filter((route) => isDefaultRoute(route) && route.via === via);
     const to = isIpv6(via) ? '::/0' : '0.0.0.0/0';
-    const same = current.filter((route) => route.to === to);
-    return { ...(same.find((route) => route.via === via) ?? same[0]), to, via };
+    return existing.length > 0 ? existing : [{ ...current.find((route) => route.to === to), to, via }];
   });
+
+export const isInSubnets = ({ addresses }: HostInterface, address: string): boolean =>
+  addresses.some((cidr) => cidrContains(cidr, address));
 
 export const withoutPrefixLength = (cidr: string): string => cidr.replace(/\/\d+$/, '');
 
@@ -140,14 +164,19 @@ export const withoutPrefixLength = (cidr: string): string => cidr.replace(/\/\d+
  * @param nicNames - The new name of each NIC by its old name. A NIC without an entry keeps its name.
  */
 export const mapNics = (config: HostNetworkConfig, nicNames: Readonly<Record<string, string>>): HostNetworkConfig => {
-  const names = new Map(Object.entries(nicNames));
+  const interfaces = config.interfaces.map(({ dhcpIaid: _iaid, macAddress: _mac, ...entry }) => entry);
+  return renameNics({ interfaces }, new Map(Object.entries(nicNames)));
+};
+
+/** `names` has the new name of each NIC by its old name. */
+export const renameNics = (config: HostNetworkConfig, names: ReadonlyMap<string, string>): HostNetworkConfig => {
   const rename = (name: string) =>
     findInterface(config, name)?.type === 'ethernet' ? (names.get(name) ?? name) : name;
-  const interfaces = config.interfaces.map(({ dhcpIaid: _iaid, ...entry }): HostInterface => {
+  const interfaces = config.interfaces.map((entry): HostInterface => {
     if (entry.type === 'ethernet') return { ...entry, name: rename(entry.name) };
     if (entry.type === 'vlan') return { ...entry, parent: rename(entry.parent) };
-    const { macAddress: _mac, ...rest } = entry;
-    return { ...rest, ports: entry.ports.map(rename) };
+    const primary = entry.type === 'bond' && entry.primary !== undefined ? { primary: rename(entry.primary) } : {};
+    return { ...entry, ...primary, ports: entry.ports.map(rename) };
   });
   return { interfaces };
 };

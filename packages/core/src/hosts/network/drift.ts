@@ -1,7 +1,7 @@
 /** Compares a network configuration with the kernel's state, after a change and in a health check. */
 import { isIpv6 } from '../../text/ip-ranges';
 import { findMaster, getEffectiveMtu, type HostInterface, type HostNetworkConfig } from './config';
-import { getNetworkFileName } from './render';
+import { isOwnNetworkFile } from './render';
 import { type HostLink, type HostNetworkReport, isTrialOpen } from './report';
 import { needsRecreation } from './validate';
 
@@ -22,7 +22,7 @@ export const findDrift = (config: HostNetworkConfig, entry: HostInterface, links
   const { name } = entry;
   const link = links.find((candidate) => candidate.name === name);
   if (link === undefined) return [`${name} does not exist`];
-  if (!link.networkFile?.endsWith(`/${getNetworkFileName(name)}`))
+  if (!isOwnNetworkFile(link.networkFile))
     return [`systemd-networkd configures ${name} with ${link.networkFile ?? 'no file'} instead of Quorate's file`];
   const mtu = getEffectiveMtu(config, entry);
   const master = findMaster(config, name)?.name ?? null;

@@ -3,6 +3,7 @@
 import { AppError } from '../../errors/app-error';
 import { isIpv6 } from '../../text/ip-ranges';
 import { describeIssue } from '../../text/validation';
+import { pickBondOptions } from './bond';
 import {
   DEFAULT_MTU,
   findInterface,
@@ -110,12 +111,15 @@ const describeLink = (link: HostLink, links: readonly HostLink[]) => {
   const first = ports.find(({ macAddress }) => macAddress === link.macAddress);
   const portSettings = {
     ports: [...new Set([...(first === undefined ? [] : [first]), ...ports])].map(({ name }) => name),
-    ...(first === undefined ? { macAddress: link.macAddress } : {}),
   };
+  const parent = links.find(({ name }) => name === link.vlan?.parent);
+  const defaultMac =
+    link.type === 'ethernet' ? (link.permanentMacAddress ?? link.macAddress) : (parent ?? first)?.macAddress;
   return {
     type: link.type,
     name: link.name,
     ...(link.master === null && link.mtu !== DEFAULT_MTU ? { mtu: link.mtu } : {}),
+    ...(link.macAddress === defaultMac ? {} : { macAddress: link.macAddress }),
     addresses: link.addresses.filter((cidr) => !link.dynamicAddresses.includes(cidr)),
     dhcp: link.dynamicAddresses.some((cidr) => !isIpv6(cidr)),
     ...(link.dhcpIaid === undefined ? {} : { dhcpIaid: link.dhcpIaid }),
@@ -125,7 +129,8 @@ const describeLink = (link: HostLink, links: readonly HostLink[]) => {
     searchDomains: link.searchDomains,
     ntp: link.ntp,
     ...link.vlan,
-    ...(link.bond && { ...link.bond, ...portSettings }),
+    ...(link.bond && { mode: link.bond.mode, hashPolicy: link.bond.hashPolicy, ...portSettings }),
+    ...pickBondOptions(link.bond),
     ...(link.bridge && { stp: link.bridge.stp, vlans: link.bridge.vlans, ...portSettings }),
   };
 };

@@ -4,6 +4,7 @@ import { HostInterfaceSchema, HostNetworkConfigSchema, mapNics } from './config'
 import { findNetworkProblems } from './drift';
 import { getInterfaceSettings, planLanBridge, putInterface, removeInterface } from './edit';
 import { exampleLink, exampleNetworkReport } from './example-report';
+import { followNics } from './nics';
 import { listSubnetProbes, planNetworkChange } from './plan';
 import { renderNetworkFiles } from './render';
 import type { HostNetworkReport } from './report';
@@ -102,8 +103,8 @@ describe('validation', () => {
     ['at most 9000', [nic('eno2', { mtu: 9216 })]],
     ['is not a host address', [nic('eno2', { addresses: ['10.1.0.0/24'] })]],
     [
-      'is not in a subnet',
-      [nic('eno2', { addresses: ['10.1.0.2/24'], routes: [{ to: '0.0.0.0/0', via: '10.2.0.1' }] })],
+      'requires an address of the same IP version',
+      [nic('eno2', { addresses: ['fd00::2/64'], routes: [{ to: '0.0.0.0/0', via: '10.2.0.1' }] })],
     ],
     [
       'the gateway 10.1.0.255 is not a host address',
@@ -119,6 +120,24 @@ describe('validation', () => {
     'rejects %j, which would change the meaning of a file',
     (fields) => expect(HostInterfaceSchema.safeParse(nic('eno2', fields)).success).toBe(false),
   );
+
+  it.each([
+    ['requires the mode 802.3ad', { lacpRate: 'fast' }],
+    ['eno3 is not a port of bond0', { primary: 'eno3' }],
+    ['no primary port in the mode', { mode: '802.3ad', primary: 'eno2' }],
+    ['and no ARP targets', { mode: '802.3ad', arpTargets: ['10.0.0.1'] }],
+    ['multiples of its monitoring interval', { upDelayMs: 150 }],
+  ])('reports "%s" for a bond', (message, options) => {
+    const bond = { type: 'bond', name: 'bond0', ports: ['eno2'], ...options } as Entry;
+    expect(() => plan(toConfig(nic('eno2'), bond))).toThrow(message);
+  });
+
+  it('warns about a new gateway outside the subnets, and puts it on the link even with DHCP', () => {
+    const routes = [{ to: '::/0', via: 'fd00:1::1' }];
+    const { warnings, files } = plan(toConfig(nic('eno2', { dhcp: true, addresses: ['fd00::2/64'], routes })));
+    expect(warnings).toEqual([expect.stringContaining('fd00:1::1 is not in a subnet of eno2')]);
+    expect(files[0]?.text).toContain('GatewayOnLink=yes');
+  });
 
   it('rejects the deletion of a bridge that has VMs', () => {
     const facts = { stp: false, isVlanAware: false, vlans: [], hasGuests: true };
@@ -174,6 +193,42 @@ it('reports a bond that has lost a port, until the cable is back', () => {
     findNetworkProblems({ ...report, config, links: [bond, managed('eno2', { master: 'bond0', state })] });
   expect(find('no-carrier')).toEqual(['eno2, a port of bond0, has no link']);
   expect(find('up')).toEqual([]);
+});
+
+it('accepts and names an option of a managed bond that only the kernel has', () => {
+  const bond = { type: 'bond', name: 'bond0', ports: ['eno2'], mode: '802.3ad' } satisfies Entry;
+  const links = [
+    exampleLink('eno2', { master: 'bond0' }),
+    exampleLink('bond0', { type: 'bond', bond: { mode: '802.3ad', hashPolicy: 'layer2', lacpRate: 'fast' } }),
+  ].map((link) => ({ ...link, networkFile: `/x/05-quorate-${link.name}.network` }));
+  const host = { ...report, links, config: toConfig(nic('eno2'), bond) };
+  expect(findNetworkProblems(host)).toEqual([]);
+  expect(plan(toConfig(nic('eno2'), { ...bond, minLinks: 2 }), host).warnings.join()).toContain('lacpRate fast');
+  expect(findNetworkProblems({ ...host, config: toConfig(nic('eno2'), { ...bond, lacpRate: 'slow' }) })).toEqual([
+    'bond0 has other bond settings',
+  ]);
+});
+
+describe('followNics', () => {
+  const config = toConfig(nic('eth0'), nic('eth1'), { type: 'bond', name: 'bond0', ports: ['eth0'], primary: 'eth0' });
+
+  it.each([
+    ['exchanged names', { eth0: 'b', eth1: 'a' }, 'eth1', { eth1: 'a', eth0: 'b' }],
+    ['a new card that takes the old name', { eth0: 'c', eth1: 'b', eth2: 'a' }, 'eth2', { eth2: 'a', eth1: 'b' }],
+    ['a replaced card', { eth0: 'c', eth1: 'b' }, 'eth0', { eth0: 'c', eth1: 'b' }],
+    ['a missing card', { eth1: 'b' }, 'eth0', { eth0: 'a', eth1: 'b' }],
+    ['a missing card whose name another one takes', { eth0: 'b' }, 'missing0', { missing0: 'a', eth0: 'b' }],
+    ['a shared address', { eth0: 'a', eth1: 'b', eth2: 'a' }, 'eth0', { eth1: 'b' }],
+    ['a NIC without a permanent address', { eth0: undefined, eth1: 'b' }, 'eth0', { eth1: 'b' }],
+  ])('handles %s', (_, hardware, port, nics) => {
+    const links = Object.entries(hardware).map(([name, permanentMacAddress]) =>
+      exampleLink(name, { permanentMacAddress }),
+    );
+    const followed = followNics(config, { eth0: 'a', eth1: 'b' }, links);
+    expect(followed.nics).toEqual(nics);
+    expect(followed.config.interfaces[2]).toMatchObject({ ports: [port], primary: port });
+    expect(followNics(followed.config, followed.nics, links)).toEqual({ ...followed, names: new Map() });
+  });
 });
 
 describe('the address of replicated storage', () => {

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { AppError } from '../../errors/app-error';
 import { cidrContains, LINK_LOCAL_CIDR } from '../../text/ip-ranges';
+import { pickBondOptions } from './bond';
 import {
   DEFAULT_MTU,
   findInterface,
@@ -17,7 +18,7 @@ import { getInterfaceSettings } from './edit';
 import { getNetworkFileName, renderNetworkFiles } from './render';
 import type { HostLink, HostNetworkReport, NetworkProbe } from './report';
 import { formatRoute } from './text';
-import { rejectProblems, requireValidNetwork } from './validate';
+import { listGatewayWarnings, rejectProblems, requireValidNetwork } from './validate';
 
 /** A host as the cluster knows it. */
 export type NetworkPeer = {
@@ -213,8 +214,19 @@ const listWarnings = (entry: HostInterface, config: HostNetworkConfig, input: Pl
   const losesAddress =
     link?.addresses.some(isOwnAddress) === true &&
     !config.interfaces.some(({ addresses, dhcp }) => dhcp || addresses.some(isOwnAddress));
-  const isForeign = link?.networkFile != null && findInterface(input.report.config, name) === undefined;
+  const managed = findInterface(input.report.config, name);
+  const isForeign = link?.networkFile != null && managed === undefined;
+  // The preview compares a managed bond with its stored options, but the kernel can have more.
+  const configured = { ...pickBondOptions(managed ?? link?.bond), ...pickBondOptions(entry) };
+  const unlisted = Object.entries(pickBondOptions(link?.bond)).filter(([option]) => !(option in configured));
+  const lost = [
+    ...(link?.unsupported ?? []),
+    ...unlisted.map(([option, value]) => `the bond option ${option} ${value}`),
+  ];
   return [
+    lost.length > 0 &&
+      `The configuration of ${name} lacks these current settings, so this change or the next boot can remove them unless a drop-in has them: ${lost.join('; ')}.`,
+    ...listGatewayWarnings(entry, input.report.links),
     link?.type === 'ethernet' && link.state === 'no-carrier' && `${name} has no link. Check its cable.`,
     isForeign && `${link.networkFile} will no longer apply to ${name}. Only the settings in this preview are kept.`,
     losesAddress &&

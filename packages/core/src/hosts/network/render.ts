@@ -1,5 +1,6 @@
 /** Converts a host's network configuration to the files of systemd-networkd. See systemd.network(5). */
-import { cidrContains, isIpv6 } from '../../text/ip-ranges';
+import { isIpv6 } from '../../text/ip-ranges';
+import { BOND_DEFAULTS } from './bond';
 import {
   findInterface,
   findMaster,
@@ -9,7 +10,9 @@ import {
   type HostNetworkConfig,
   type HostRoute,
   isDefaultRoute,
+  isInSubnets,
 } from './config';
+import { findNicAddress, listNicAddresses, type NicAddresses } from './nics';
 import type { HostLink } from './report';
 
 /** systemd-networkd uses the first file that matches an interface, and other programs start their names with 10. */
@@ -19,11 +22,16 @@ const HEADER = '# Written by Quorate. Change this file with "quorate host networ
 type Setting = readonly [key: string, value: string | number | boolean | undefined];
 
 /** Returns the text of each file by its name. The configuration must be valid. */
-export const renderNetworkFiles = (config: HostNetworkConfig, links: readonly HostLink[]): Record<string, string> =>
+export const renderNetworkFiles = (
+  config: HostNetworkConfig,
+  links: readonly HostLink[],
+  nics: NicAddresses = listNicAddresses(config, links),
+): Record<string, string> =>
   Object.fromEntries(
     config.interfaces.flatMap((entry) => {
       const mac = getMacAddress(config, entry, links);
-      const network = [getNetworkFileName(entry.name), HEADER + renderNetwork(config, entry, links)];
+      const match = renderMatch(entry.name, findNicAddress(nics, entry.name));
+      const network = [getNetworkFileName(entry.name), HEADER + match + renderNetwork(config, entry, links)];
       if (entry.type === 'ethernet') return [network];
       return [[`${NETWORK_FILE_PREFIX}-${entry.name}.netdev`, HEADER + renderNetdev(config, entry, mac)], network];
     }),
@@ -31,14 +39,30 @@ export const renderNetworkFiles = (config: HostNetworkConfig, links: readonly Ho
 
 export const getNetworkFileName = (name: string): string => `${NETWORK_FILE_PREFIX}-${name}.network`;
 
+/** A NIC that the kernel has renamed still uses the file with its old name. */
+export const isOwnNetworkFile = (path: string | null | undefined): boolean =>
+  path?.includes(`/${NETWORK_FILE_PREFIX}-`) === true;
+
+/** Bonds, VLANs and bridges can share the address of a NIC, but only they have a kind. */
+const renderMatch = (name: string, permanentAddress: string | undefined): string =>
+  section(
+    'Match',
+    permanentAddress === undefined
+      ? [['Name', name]]
+      : [
+          ['PermanentMACAddress', permanentAddress],
+          ['Kind', '!*'],
+        ],
+  );
+
 /** A bridge or a bond gets the MAC address of its first port, so that DHCP leases and ARP entries stay valid. */
 const getMacAddress = (
   config: HostNetworkConfig,
   entry: HostInterface,
   links: readonly HostLink[],
 ): string | undefined => {
+  if (entry.macAddress !== undefined) return entry.macAddress;
   if (entry.type === 'ethernet') return links.find(({ name }) => name === entry.name)?.macAddress;
-  if (entry.type !== 'vlan' && entry.macAddress !== undefined) return entry.macAddress;
   const lower = findInterface(config, getLowerNames(entry)[0] ?? '');
   return lower && getMacAddress(config, lower, links);
 };
@@ -51,16 +75,22 @@ const renderNetdev = (config: HostNetworkConfig, entry: HostInterface, mac: stri
     ['MTUBytes', entry.type === 'vlan' ? undefined : getEffectiveMtu(config, entry)],
   ]);
   if (entry.type === 'vlan') return netdev + section('VLAN', [['Id', entry.vlanId]]);
-  if (entry.type === 'bond')
+  if (entry.type === 'bond') {
+    const { arpTargets = [], monitorIntervalMs = BOND_DEFAULTS.monitorIntervalMs, upDelayMs, downDelayMs } = entry;
     return (
       netdev +
       section('Bond', [
         ['Mode', entry.mode],
         ['TransmitHashPolicy', entry.hashPolicy],
-        // Without link monitoring, a bond never notices an unplugged cable.
-        ['MIIMonitorSec', '100ms'],
+        ['LACPTransmitRate', entry.lacpRate],
+        ['MinLinks', entry.minLinks],
+        [arpTargets.length > 0 ? 'ARPIntervalSec' : 'MIIMonitorSec', `${monitorIntervalMs}ms`],
+        ['ARPIPTargets', arpTargets.join(' ') || undefined],
+        ['UpDelaySec', upDelayMs && `${upDelayMs}ms`],
+        ['DownDelaySec', downDelayMs && `${downDelayMs}ms`],
       ])
     );
+  }
   if (entry.type !== 'bridge') return netdev;
   return (
     netdev +
@@ -79,7 +109,7 @@ const renderNetdev = (config: HostNetworkConfig, entry: HostInterface, mac: stri
 const isRequiredForOnline = (config: HostNetworkConfig, entry: HostInterface, links: readonly HostLink[]): boolean => {
   const hasGateway = ({ routes }: Pick<HostInterface, 'routes'>) => routes.some(isDefaultRoute);
   const isForeign = ({ name, networkFile }: HostLink) =>
-    findInterface(config, name) === undefined && networkFile?.endsWith(getNetworkFileName(name)) === false;
+    findInterface(config, name) === undefined && networkFile !== null && !isOwnNetworkFile(networkFile);
   if (config.interfaces.some(hasGateway) || links.filter(isForeign).some(hasGateway)) return hasGateway(entry);
   return config.interfaces.some(({ dhcp }) => dhcp) ? entry.dhcp : entry.addresses.length > 0;
 };
@@ -91,16 +121,18 @@ const renderNetwork = (config: HostNetworkConfig, entry: HostInterface, links: r
   );
   const isStatic = entry.addresses.length > 0;
   const ownVlans = vlans.map(({ vlanId }) => String(vlanId));
+  // A bond sets the MAC addresses of its ports.
+  const ownMac = master?.type === 'bond' ? undefined : entry.macAddress;
   return [
-    section('Match', [['Name', entry.name]]),
     section('Link', [
       // systemd-networkd keeps the previous MTU if the setting is absent.
       ['MTUBytes', getEffectiveMtu(config, entry)],
-      ['MACAddress', 'ports' in entry ? getMacAddress(config, entry, links) : undefined],
+      ['MACAddress', 'ports' in entry ? getMacAddress(config, entry, links) : ownMac],
       ['RequiredForOnline', isRequiredForOnline(config, entry, links)],
     ]),
     section('Network', [
       [master?.type === 'bond' ? 'Bond' : 'Bridge', master?.name],
+      ['PrimarySlave', (master?.type === 'bond' && master.primary === entry.name) || undefined],
       ...repeat(
         'VLAN',
         vlans.map(({ name }) => name),
@@ -132,8 +164,8 @@ const renderDhcp = ({ dhcpIaid, dns, ntp }: HostInterface): string =>
     ['UseNTP', ntp.length === 0],
   ]);
 
-const renderRoute = ({ addresses, dhcp }: HostInterface, { to, via, metric }: HostRoute): string => {
-  const isOutsideSubnets = via !== undefined && !dhcp && !addresses.some((cidr) => cidrContains(cidr, via));
+const renderRoute = (entry: HostInterface, { to, via, metric }: HostRoute): string => {
+  const isOutsideSubnets = via !== undefined && !isInSubnets(entry, via);
   return section('Route', [
     ['Destination', to],
     ['Gateway', via],

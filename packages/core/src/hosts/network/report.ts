@@ -6,6 +6,7 @@ import { HostNetworkConfigSchema } from './config';
 
 export const MAX_LINKS = 128;
 export const MAX_LIST_LENGTH = 64;
+export const MAX_UNSUPPORTED = 16;
 export const MAX_PROBES = 128;
 export const MAX_PROBLEMS = 32;
 const TextsSchema = z.array(HostTextSchema).max(MAX_LIST_LENGTH);
@@ -14,8 +15,10 @@ const TextsSchema = z.array(HostTextSchema).max(MAX_LIST_LENGTH);
 export const HostLinkSchema = z.object({
   name: HostTextSchema,
   type: z.enum(['ethernet', 'bond', 'vlan', 'bridge']),
-  /** For a port of a bond, the NIC's permanent address. */
+  /** For a port of a bond, the address that it had before it joined. */
   macAddress: HostTextSchema,
+  /** The address in a NIC's hardware. Virtual devices and some NICs have none. */
+  permanentMacAddress: HostTextSchema.optional(),
   /** `down` means disabled. `no-carrier` means enabled without a link, as with an unplugged cable. */
   state: z.enum(['up', 'no-carrier', 'down']),
   /** Null if the driver does not report a speed. */
@@ -49,7 +52,22 @@ export const HostLinkSchema = z.object({
   /** The file with which systemd-networkd configures the interface. */
   networkFile: HostTextSchema.nullable(),
   vlan: z.object({ parent: HostTextSchema, vlanId: z.number() }).optional(),
-  bond: z.object({ mode: HostTextSchema, hashPolicy: HostTextSchema }).optional(),
+  /** A host that runs 0.5.0 reports only the mode and the hash policy. */
+  bond: z
+    .object({
+      mode: HostTextSchema,
+      hashPolicy: HostTextSchema,
+      lacpRate: HostTextSchema.optional(),
+      minLinks: z.number().optional(),
+      primary: HostTextSchema.optional(),
+      monitorIntervalMs: z.number().optional(),
+      upDelayMs: z.number().optional(),
+      downDelayMs: z.number().optional(),
+      arpTargets: TextsSchema.optional(),
+    })
+    .optional(),
+  /** The kernel's settings that a configuration cannot express, as phrases for display. */
+  unsupported: z.array(HostTextSchema).max(MAX_UNSUPPORTED).optional(),
   /** `vlans` has the tagged VLANs of the ports. `hasGuests` is true if a VM or a container is attached. */
   bridge: z
     .object({ stp: z.boolean(), isVlanAware: z.boolean(), vlans: TextsSchema, hasGuests: z.boolean() })

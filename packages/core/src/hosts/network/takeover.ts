@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { AppError } from '../../errors/app-error';
 import { getLowerNames, type HostInterface, type HostNetworkConfig, HostNetworkConfigSchema, mapNics } from './config';
+import { listNicNames } from './nics';
 import { type HostLink, HostLinkSchema, type HostNetworkReport } from './report';
 import { formatLinkSpeed, LINK_STATES } from './text';
 
@@ -24,7 +25,7 @@ export const toOldNetwork = (report: HostNetworkReport | undefined): OldNetwork 
 
 /** Suggests a new NIC for each old one: the NIC with the same name, or else the next free one, with a link first. */
 export const planTakeover = ({ config, links }: OldNetwork, newLinks: readonly HostLink[]): NetworkTakeover => {
-  const oldNames = listNics(config);
+  const oldNames = listNicNames(config);
   const nics = newLinks.filter(({ type }) => type === 'ethernet');
   const free = nics
     .filter(({ name }) => !oldNames.includes(name))
@@ -73,9 +74,6 @@ export const describeInterfaces = ({ interfaces }: HostNetworkConfig): string[] 
 
 const describeType = (entry: HostInterface): string[] =>
   entry.type === 'ethernet' ? [] : [[entry.type, getLowerNames(entry).join(' and ')].filter(Boolean).join(' on ')];
-
-const listNics = ({ interfaces }: HostNetworkConfig): string[] =>
-  interfaces.flatMap(({ type, name }) => (type === 'ethernet' ? name : []));
 
 const describeNic = (link: HostLink): string =>
   [

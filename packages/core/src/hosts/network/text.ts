@@ -40,6 +40,8 @@ export const describeLinkRole = ({ vlan, bond, bridge, master }: HostLink): stri
   [
     vlan && `VLAN ${vlan.vlanId} on ${vlan.parent}`,
     bond?.mode,
+    bond?.lacpRate && `LACP ${bond.lacpRate}`,
+    bond?.primary && `primary ${bond.primary}`,
     bridge?.isVlanAware && `VLANs ${bridge.vlans.join(', ') || 'none'}`,
     bridge?.stp && 'STP',
     master && `port of ${master}`,

@@ -4,6 +4,7 @@ import { AppError } from '../../errors/app-error';
 import { isHostAddress } from '../../networks/network';
 import { isLoopbackHost, isWildcardHost } from '../../text/address';
 import { cidrContains, isIpv6, LINK_LOCAL_CIDR } from '../../text/ip-ranges';
+import { checkBondOptions, hasOtherBondSettings } from './bond';
 import {
   findInterface,
   findMaster,
@@ -12,6 +13,7 @@ import {
   getPorts,
   type HostInterface,
   type HostNetworkConfig,
+  isInSubnets,
   withoutPrefixLength,
 } from './config';
 import { hasAddresses } from './edit';
@@ -40,8 +42,9 @@ export const requireValidNetwork = (config: HostNetworkConfig, host: HostNetwork
       ? structural
       : [
           ...config.interfaces.flatMap((entry) => [
-            ...checkLayers(entry, config),
-            ...checkAddresses(entry, config),
+            ...checkLayers(entry, config, host.links),
+            ...checkAddresses(entry, config, host.links),
+            ...(entry.type === 'bond' ? checkBondOptions(entry) : []),
             ...checkAgainstHost(entry, config, host),
             ...checkServers(entry, host),
           ]),
@@ -58,11 +61,31 @@ export const rejectProblems = (found: readonly string[]): void => {
     throw new AppError('HOST_NETWORK_INVALID', { message: problems.join('; '), data: { problems } });
 };
 
-/** Returns true if the kernel cannot change the existing device into this one, so that it must be created again. */
-export const needsRecreation = (entry: HostInterface, link: HostLink): boolean => {
+/**
+ * Returns true if the kernel cannot change the existing device into this one, so that it must be created again.
+ *
+ * @param previous - The settings that `entry` replaces. They show which options of a bond were removed.
+ */
+export const needsRecreation = (
+  entry: HostInterface,
+  link: HostLink,
+  previous?: HostInterface | HostLink['bond'],
+): boolean => {
   if (entry.type !== link.type) return true;
   if (entry.type === 'vlan') return entry.parent !== link.vlan?.parent || entry.vlanId !== link.vlan.vlanId;
-  return entry.type === 'bond' && (entry.mode !== link.bond?.mode || entry.hashPolicy !== link.bond.hashPolicy);
+  return entry.type === 'bond' && hasOtherBondSettings(entry, link.bond, previous);
+};
+
+/** Warns about each new gateway outside the interface's subnets. Some providers use one, but it is often a typo. */
+export const listGatewayWarnings = (entry: HostInterface, links: readonly HostLink[]): string[] => {
+  const isExpected = (via: string) =>
+    isInSubnets(entry, via) ||
+    (isIpv6(via) ? entry.ipv6Auto || cidrContains(LINK_LOCAL_CIDR, via) : entry.dhcp) ||
+    entry.routes.some((route) => route.via === undefined && cidrContains(route.to, via)) ||
+    links.some(({ routes }) => routes.some((route) => route.via === via));
+  return [...new Set(entry.routes.flatMap(({ via }) => via ?? []))]
+    .filter((via) => !isExpected(via))
+    .map((via) => `The gateway ${via} is not in a subnet of ${entry.name}, so it must be directly on the link.`);
 };
 
 const when = (condition: boolean, problem: string): string[] => (condition ? [problem] : []);
@@ -89,8 +112,11 @@ const checkStructure = (entry: HostInterface, config: HostNetworkConfig): string
   ];
 };
 
-const checkLayers = (entry: HostInterface, config: HostNetworkConfig): string[] => {
+const checkLayers = (entry: HostInterface, config: HostNetworkConfig, links: readonly HostLink[]): string[] => {
   const { name } = entry;
+  const worksWithoutStp =
+    links.some((link) => link.name === name && link.bridge?.stp === false) &&
+    getPorts(entry).every((port) => links.some((link) => link.name === port && link.master === name));
   const master = findMaster(config, name);
   const servers = [...entry.dns, ...entry.searchDomains, ...entry.ntp];
   const hasIpSettings = hasAddresses(entry) || entry.routes.length > 0 || servers.length > 0 || entry.mtu !== undefined;
@@ -100,7 +126,7 @@ const checkLayers = (entry: HostInterface, config: HostNetworkConfig): string[] 
       `${name} is a port, so set its addresses, routes, servers and MTU on ${master?.name}`,
     ),
     ...when(
-      entry.type === 'bridge' && entry.ports.length > 1 && !entry.stp,
+      entry.type === 'bridge' && entry.ports.length > 1 && !entry.stp && !worksWithoutStp,
       `the bridge ${name} has several ports, which can form a loop: use a bond as its port, or turn on STP`,
     ),
   ];
@@ -128,10 +154,14 @@ const checkLayers = (entry: HostInterface, config: HostNetworkConfig): string[] 
 const isSubnetBoundary = (cidr: string, address: string): boolean =>
   !isIpv6(cidr) && !/\/3[12]$/.test(cidr) && !isHostAddress(cidr, address);
 
-const checkAddresses = (entry: HostInterface, config: HostNetworkConfig): string[] => {
+/** The addresses and routes that the host already has are accepted, however unusual they are. */
+const checkAddresses = (entry: HostInterface, config: HostNetworkConfig, links: readonly HostLink[]): string[] => {
+  const current = links.flatMap(({ addresses }) => addresses);
   const all = config.interfaces.flatMap(({ addresses }) => addresses.map(withoutPrefixLength));
   const addressProblems = entry.addresses.flatMap((cidr) => {
     const address = withoutPrefixLength(cidr);
+    const count = (list: readonly string[]) => list.filter((other) => withoutPrefixLength(other) === address).length;
+    if (current.includes(cidr) && count(all) <= count(current)) return [];
     const isMulticast = cidrContains('224.0.0.0/3', address) || cidrContains('ff00::/8', address);
     const isSpecial = isLoopbackHost(address) || isWildcardHost(address) || cidrContains(LINK_LOCAL_CIDR, address);
     return [
@@ -139,22 +169,22 @@ const checkAddresses = (entry: HostInterface, config: HostNetworkConfig): string
         isSubnetBoundary(cidr, address) || isMulticast || isSpecial || cidr.endsWith('/0'),
         `${cidr} is not a host address`,
       ),
-      ...when(all.indexOf(address) !== all.lastIndexOf(address), `${address} is assigned twice`),
+      ...when(count(all) > 1, `${address} is assigned twice`),
     ];
   });
   const routeProblems = entry.routes.flatMap(({ to, via }) => {
-    if (via === undefined) return [];
+    const exists = links.some(({ routes }) => routes.some((route) => route.to === to && route.via === via));
+    if (via === undefined || exists) return [];
     const subnets = entry.addresses.filter((cidr) => isIpv6(cidr) === isIpv6(via));
-    // Some providers assign a single address, with a gateway outside its subnet.
-    const isOnLink =
-      (isIpv6(via) ? entry.ipv6Auto || cidrContains(LINK_LOCAL_CIDR, via) : entry.dhcp) ||
-      subnets.some((cidr) => cidrContains(cidr, via) || cidr.endsWith(isIpv6(via) ? '/128' : '/32'));
+    const isAutomatic = isIpv6(via) ? entry.ipv6Auto || cidrContains(LINK_LOCAL_CIDR, via) : entry.dhcp;
     const isBoundary = subnets.some((cidr) => cidrContains(cidr, via) && isSubnetBoundary(cidr, via));
-    const own = subnets.length > 0 ? ` (${subnets.join(', ')})` : '';
     return [
       ...when(isBoundary, `the gateway ${via} is not a host address`),
       ...when(isIpv6(to) !== isIpv6(via), `the route to ${to} has the gateway ${via} of another IP version`),
-      ...when(!isOnLink, `the gateway ${via} is not in a subnet of ${entry.name}${own}`),
+      ...when(
+        subnets.length === 0 && !isAutomatic,
+        `the gateway ${via} requires an address of the same IP version on ${entry.name}`,
+      ),
       ...when(all.includes(via), `the gateway ${via} is an address of this host`),
     ];
   });
@@ -178,7 +208,10 @@ const checkAgainstHost = (entry: HostInterface, config: HostNetworkConfig, host:
       `${name} supports an MTU of at most ${link.maxMtu}`,
     ),
     // Quorate could not create the administrator's device again in a revert.
-    ...when(!isManaged && needsRecreation(entry, link), `let Quorate manage ${name} unchanged before you change it`),
+    ...when(
+      !isManaged && needsRecreation(entry, link, link.bond),
+      `let Quorate manage ${name} unchanged before you change it`,
+    ),
     ...dependents.flatMap((other) =>
       when(isUnmanaged(other.name), `${other.name} uses ${name}, so it must be in the configuration too`),
     ),
@@ -213,7 +246,7 @@ const checkUnmanagedDependents = (config: HostNetworkConfig, host: HostNetworkRe
   const deleted = host.links.filter((link) => {
     if (link.type === 'ethernet' || findInterface(host.config, link.name) === undefined) return false;
     const entry = findInterface(config, link.name);
-    return entry === undefined || needsRecreation(entry, link);
+    return entry === undefined || needsRecreation(entry, link, findInterface(host.config, link.name));
   });
   const unmanaged = host.links.filter(({ name }) => findInterface(host.config, name) === undefined);
   return deleted.flatMap(({ name }) =>

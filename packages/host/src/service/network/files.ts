@@ -2,17 +2,18 @@
  * The files of the managed network and of its trial. They are all in systemd-networkd's directory, so that
  * quorate-network-revert.service can restore them early in a boot. That unit depends on the names in this file.
  */
-import { chmod, mkdir, readdir, readFile, rm } from 'node:fs/promises';
+import { chmod, mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type HostNetworkConfig, HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
-import { NETWORK_FILE_PREFIX } from '@quorate/core/hosts/network/render';
+import type { NicAddresses } from '@quorate/core/hosts/network/nics';
+import { getNetworkFileName, NETWORK_FILE_PREFIX } from '@quorate/core/hosts/network/render';
 import {
   HostLinkSchema,
   NetworkProbeSchema,
   type NetworkTrial,
   NetworkTrialSchema,
 } from '@quorate/core/hosts/network/report';
-import { readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { ignoreMissing, readFileIfExists, removeFile, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import * as z from 'zod';
 
 /** systemd-networkd ignores this file. */
@@ -20,7 +21,12 @@ const CONFIG_FILE = `${NETWORK_FILE_PREFIX}.json`;
 /** Other names with the prefix belong to the administrator, such as the drop-in directory `NAME.network.d`. */
 const OWN_FILE = new RegExp(`^${NETWORK_FILE_PREFIX}(\\.json|-.+\\.(network|netdev))$`);
 // @stored host/network/config
-export const StoredConfigSchema = z.object({ v: z.literal(1), config: HostNetworkConfigSchema });
+export const StoredConfigSchema = z.object({
+  v: z.literal(1),
+  config: HostNetworkConfigSchema,
+  /** The permanent MAC addresses by which the files match the NICs, by name. */
+  nics: z.record(z.string(), z.string()).optional(),
+});
 
 // @stored host/network/pending.json
 export const PendingTrialSchema = z.object({
@@ -41,10 +47,10 @@ export type Files = Readonly<Record<string, string>>;
 export type NetworkFiles = ReturnType<typeof createNetworkFiles>;
 
 /** Adds the file from which `readConfig` reads the configuration. */
-export const withConfigFile = (files: Files, config: HostNetworkConfig): Files =>
+export const withConfigFile = (files: Files, config: HostNetworkConfig, nics?: NicAddresses): Files =>
   config.interfaces.length === 0
     ? files
-    : { ...files, [CONFIG_FILE]: `${JSON.stringify({ v: 1, config }, null, 2)}\n` };
+    : { ...files, [CONFIG_FILE]: `${JSON.stringify({ v: 1, config, nics }, null, 2)}\n` };
 
 /** `dir` is /etc/systemd/network. */
 export const createNetworkFiles = (dir: string) => {
@@ -60,6 +66,8 @@ export const createNetworkFiles = (dir: string) => {
   return {
     readConfig: async (): Promise<HostNetworkConfig> =>
       (await readJson(StoredConfigSchema, join(dir, CONFIG_FILE)))?.config ?? { interfaces: [] },
+    readNics: async (): Promise<NicAddresses> =>
+      (await readJson(StoredConfigSchema, join(dir, CONFIG_FILE)))?.nics ?? {},
     readPending: () => readJson(PendingTrialSchema, pendingFile),
     writePending,
     /** The boot unit renames the record of a pending trial, without changing its phase. */
@@ -82,6 +90,13 @@ export const createNetworkFiles = (dir: string) => {
       await writeFileAtomic(finishedFile, JSON.stringify({ v: 1, trial }));
       await removeFile(pendingFile);
     },
+    /** `names` has the new name of each NIC by its old name. Two NICs can exchange their names. */
+    moveDropIns: async (names: ReadonlyMap<string, string>): Promise<void> => {
+      const toPath = (name: string) => join(dir, `${getNetworkFileName(name)}.d`);
+      for (const [from, to] of names) await rename(toPath(from), `${toPath(to)}.new`).catch(ignoreMissing);
+      for (const to of names.values()) await rename(`${toPath(to)}.new`, toPath(to)).catch(ignoreMissing);
+    },
+    readCurrent: () => readFiles(dir),
     readPrevious: () => readFiles(previousDir),
     /** Writes the files that differ, and those in `touched`. Deletes Quorate's other files. */
     replace: (files: Files, touched: readonly string[]) => replaceFiles(dir, files, touched),

@@ -32,7 +32,9 @@ export const planKernelChanges = ({ from, to, original }: Transition, links: rea
   const released = dropped.filter(({ name, type }) => type === 'ethernet' || findOriginal(name) !== undefined);
   const outdated = links.filter((link) => {
     const entry = findInterface(to, link.name);
-    return entry !== undefined && link.type !== 'ethernet' && needsRecreation(entry, link);
+    return (
+      entry !== undefined && link.type !== 'ethernet' && needsRecreation(entry, link, findInterface(from, link.name))
+    );
   });
   const deleted = [...dropped.filter((link) => !released.includes(link)), ...outdated].map(({ name }) => name);
   // The kernel deletes the VLANs of a deleted device.
@@ -102,6 +104,8 @@ const restoreAddresses = (original: HostLink | undefined): string[] => {
   if (original === undefined) return [];
   const { name, addresses, dynamicAddresses, routes } = original;
   const toNextHop = (via: string) => `via ${via}${addresses.some((cidr) => cidrContains(cidr, via)) ? '' : ' onlink'}`;
+  // The administrator's file can give a route attributes that the report lacks, so its route is not replaced.
+  const verb = original.networkFile === null ? 'replace' : 'add';
   return [
     ...(original.networkFile === null ? [`address flush dev ${name} scope global permanent`] : []),
     ...addresses
@@ -110,7 +114,7 @@ const restoreAddresses = (original: HostLink | undefined): string[] => {
     ...routes
       .filter(({ isDynamic }) => !isDynamic)
       .map(({ to, via, metric }) =>
-        [`route replace ${to} dev ${name}`, via && toNextHop(via), metric && `metric ${metric}`]
+        [`route ${verb} ${to} dev ${name}`, via && toNextHop(via), metric && `metric ${metric}`]
           .filter(Boolean)
           .join(' '),
       ),

@@ -3,51 +3,12 @@ import { readFile, readlink } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { type HostLink, MAX_LINKS, MAX_LIST_LENGTH } from '@quorate/core/hosts/network/report';
 import { ipv6FromHex } from '@quorate/core/text/address';
-import { isIpv6, toHostCidr } from '@quorate/core/text/ip-ranges';
+import { cidrContains, isIpv6, toHostCidr } from '@quorate/core/text/ip-ranges';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import * as z from 'zod';
+import { type Attributes, type IpLink, isVlanAware, type KernelState, readKernelState } from './ip-output';
 import { runTool } from './tools';
-
-const IpLinkSchema = z.object({
-  ifindex: z.number(),
-  ifname: z.string(),
-  flags: z.array(z.string()),
-  mtu: z.number(),
-  max_mtu: z.number().optional(),
-  link_type: z.string().optional(),
-  address: z.string().default(''),
-  master: z.string().optional(),
-  link: z.string().nullish(),
-  linkinfo: z
-    .object({
-      info_kind: z.string().optional(),
-      info_data: z.record(z.string(), z.unknown()).optional(),
-      info_slave_data: z.object({ perm_hwaddr: z.string().optional() }).optional(),
-    })
-    .default({}),
-  addr_info: z.array(
-    z.object({
-      local: z.string().default(''),
-      prefixlen: z.number().default(0),
-      scope: z.string().optional(),
-      dynamic: z.boolean().default(false),
-      temporary: z.boolean().default(false),
-    }),
-  ),
-});
-type IpLink = z.infer<typeof IpLinkSchema>;
-
-const IpRouteSchema = z.object({
-  dst: z.string(),
-  dev: z.string().optional(),
-  gateway: z.string().optional(),
-  protocol: z.string().optional(),
-  metric: z.number().optional(),
-});
-const BridgePortSchema = z.object({
-  ifname: z.string(),
-  vlans: z.array(z.object({ vlan: z.number(), vlanEnd: z.number().optional() })).default([]),
-});
+import { isStaticRoute, listUnsupported } from './unsupported';
 
 const SourceSchema = z.object({
   ConfigSource: z.string().optional(),
@@ -58,6 +19,7 @@ const SourceSchema = z.object({
 const NetworkdLinkSchema = z.object({
   Name: z.string(),
   AdministrativeState: z.string().optional(),
+  PermanentHardwareAddress: z.array(z.number()).nullish(),
   NetworkFile: z.string().nullish(),
   DNS: z.array(SourceSchema).nullish(),
   NTP: z.array(SourceSchema).nullish(),
@@ -72,14 +34,9 @@ const WIRELESS = /^w[lw]/;
 const DEFAULT_IPV6_METRIC = 1024;
 
 /** Lists the interfaces by name. Throws AppError `UNSUPPORTED` without iproute2. */
-export const observeLinks = async (): Promise<HostLink[]> => {
-  const [all, routes, networkd] = await Promise.all([
-    readJson(IpLinkSchema, 'ip', '-details', 'address', 'show'),
-    listRoutes(),
-    listNetworkdLinks(),
-  ]);
-  const isVlanAware = (link: IpLink) => link.linkinfo.info_data?.['vlan_filtering'] === 1;
-  const bridgePorts = all.some(isVlanAware) ? await readJson(BridgePortSchema, 'bridge', '-compressvlans', 'vlan') : [];
+export const observeLinks = async (run = runTool): Promise<HostLink[]> => {
+  const [kernel, networkd] = await Promise.all([readKernelState(run), listNetworkdLinks(run)]);
+  const { links: all, bridgePorts } = kernel;
   const toBridge = (link: IpLink): NonNullable<HostLink['bridge']> => {
     const ports = all.filter(({ master }) => master === link.ifname);
     const uplinks = ports.filter((port) => getType(port) !== null).map(({ ifname }) => ifname);
@@ -104,14 +61,18 @@ export const observeLinks = async (): Promise<HostLink[]> => {
   return Promise.all(
     visible.map(async ({ link, type }): Promise<HostLink> => {
       const data = link.linkinfo.info_data ?? {};
+      const status = networkd?.find(({ Name }) => Name === link.ifname);
+      const unsupported = listUnsupported(link, kernel);
       return {
         type,
         ...(await describeDevice(link)),
         ...(await describeAddresses(link)),
-        ...describeServers(networkd?.find(({ Name }) => Name === link.ifname)),
-        routes: routes.flatMap(({ dev, ...route }) => (dev === link.ifname ? [route] : [])).slice(0, MAX_LIST_LENGTH),
+        ...(link.linkinfo.info_kind === undefined && { permanentMacAddress: await findPermanentMac(link, status) }),
+        ...describeServers(status),
+        routes: listRoutes(link, kernel).slice(0, MAX_LIST_LENGTH),
+        ...(unsupported.length > 0 && { unsupported }),
         ...(type === 'vlan' && { vlan: { parent: link.link ?? '', vlanId: Number(data['id']) } }),
-        ...(type === 'bond' && { bond: { mode: String(data['mode']), hashPolicy: String(data['xmit_hash_policy']) } }),
+        ...(type === 'bond' && { bond: toBond(data) }),
         ...(type === 'bridge' && { bridge: toBridge(link) }),
       };
     }),
@@ -119,13 +80,38 @@ export const observeLinks = async (): Promise<HostLink[]> => {
 };
 
 /** Returns null if networkctl cannot reach systemd-networkd. */
-export const listNetworkdLinks = (): Promise<NetworkdLink[] | null> =>
-  runTool('networkctl', '--json=short', 'list')
+export const listNetworkdLinks = (run = runTool): Promise<NetworkdLink[] | null> =>
+  run('networkctl', '--json=short', 'list')
     .then((text) => z.object({ Interfaces: z.array(NetworkdLinkSchema) }).parse(JSON.parse(text)).Interfaces)
     .catch(() => null);
 
-const readJson = async <S extends z.ZodType>(schema: S, tool: string, ...args: readonly string[]) =>
-  z.array(schema).parse(JSON.parse((await runTool(tool, '-json', ...args)) || '[]'));
+/** Reports only the options that have an effect, because the kernel also keeps those of other modes. */
+const toBond = (data: Attributes): NonNullable<HostLink['bond']> => {
+  const toNumber = (key: string) => Number(data[key] ?? 0);
+  const targets = data['arp_ip_target'];
+  const arpTargets = Array.isArray(targets) && toNumber('arp_interval') > 0 ? targets.map(String) : [];
+  const usesCarrier = toNumber('miimon') > 0;
+  return {
+    mode: String(data['mode']),
+    hashPolicy: String(data['xmit_hash_policy']),
+    ...(data['mode'] === '802.3ad' && { lacpRate: String(data['ad_lacp_rate']) }),
+    ...(typeof data['primary'] === 'string' && { primary: data['primary'] }),
+    minLinks: toNumber('min_links'),
+    monitorIntervalMs: toNumber(arpTargets.length > 0 ? 'arp_interval' : 'miimon'),
+    upDelayMs: usesCarrier ? toNumber('updelay') : 0,
+    downDelayMs: usesCarrier ? toNumber('downdelay') : 0,
+    arpTargets,
+  };
+};
+
+/** systemd-networkd knows the address by which it matches the NIC, but it does not run in the installer. */
+const findPermanentMac = async ({ ifname, address, permaddr }: IpLink, status: NetworkdLink | undefined) => {
+  const bytes = status?.PermanentHardwareAddress;
+  if (bytes) return bytes.map((byte) => byte.toString(16).padStart(2, '0')).join(':');
+  // The type 0 means that the current address is the permanent one.
+  const type = await readFile(`/sys/class/net/${ifname}/addr_assign_type`, 'utf8').catch(() => '');
+  return permaddr ?? (type.trim() === '0' ? address : undefined);
+};
 
 const getType = ({ ifname, link_type, linkinfo: { info_kind: kind } }: IpLink): HostLink['type'] | null => {
   if (link_type !== 'ether' || WIRELESS.test(ifname)) return null;
@@ -138,7 +124,7 @@ const describeDevice = async ({ ifname, flags, linkinfo, ...link }: IpLink) => {
   const carrierState = flags.includes('LOWER_UP') ? 'up' : 'no-carrier';
   return {
     name: ifname,
-    macAddress: linkinfo.info_slave_data?.perm_hwaddr ?? link.address,
+    macAddress: String(linkinfo.info_slave_data?.['perm_hwaddr'] ?? link.address),
     state: flags.includes('UP') ? carrierState : 'down',
     // A bridge reports the speed of its fastest port, which changes whenever a VM starts.
     speedMbps: speed > 0 && linkinfo.info_kind !== 'bridge' ? speed : null,
@@ -157,7 +143,10 @@ const describeAddresses = async ({ ifindex, addr_info }: IpLink) => {
   const entries = addr_info
     .filter((entry) => entry.scope === 'global' && !entry.temporary && !isVirtualIp(entry))
     .slice(0, MAX_LIST_LENGTH)
-    .map(({ local, prefixlen, dynamic }) => ({ cidr: `${local}/${prefixlen}`, dynamic }));
+    .map(({ local, address: peer, prefixlen, dynamic }) => ({
+      cidr: peer === undefined ? `${local}/${prefixlen}` : toHostCidr(local),
+      dynamic,
+    }));
   // A client ID of type 255 starts with the IAID (RFC 4361).
   const iaid = /^CLIENTID=ff([0-9a-f]{8})/m.exec(lease)?.[1];
   return {
@@ -185,21 +174,20 @@ const describeServers = (link: NetworkdLink | undefined) => {
 const formatAddress = (bytes: readonly number[]): string =>
   bytes.length === 4 ? bytes.join('.') : ipv6FromHex(Buffer.from(bytes).toString('hex'));
 
-const listRoutes = async () => {
-  const list = async (family: '-4' | '-6', defaultRoute: string) =>
-    (await readJson(IpRouteSchema, 'ip', family, 'route', 'show', 'type', 'unicast'))
-      .filter(({ protocol }) => protocol !== 'kernel')
-      .map(({ dst, dev, gateway, protocol = 'boot', metric }) => {
-        const subnet = dst.includes('/') ? dst : toHostCidr(dst);
-        const to = dst === 'default' ? defaultRoute : subnet;
-        return {
-          dev,
-          to,
-          ...(gateway !== undefined && { via: gateway }),
-          ...(metric !== undefined && !(isIpv6(to) && metric === DEFAULT_IPV6_METRIC) && { metric }),
-          isDynamic: protocol !== 'boot' && protocol !== 'static',
-        };
-      });
-  // The second command fails on a host without IPv6.
-  return (await Promise.all([list('-4', '0.0.0.0/0'), list('-6', '::/0').catch(() => [])])).flat();
+/** An address with a peer is reported as a single address and a route to the peer, which has the same effect. */
+const listRoutes = ({ ifname, addr_info }: IpLink, { routes }: KernelState): HostLink['routes'] => {
+  const leadsToPeer = (to: string) =>
+    addr_info.some(({ address }) => address !== undefined && cidrContains(to, address));
+  return routes
+    .filter(({ dev, type, table }) => dev === ifname && type === 'unicast' && table === 'main')
+    .filter(({ protocol, to }) => protocol !== 'kernel' || leadsToPeer(to))
+    .map((route) => {
+      const { to, via, metric, protocol } = route;
+      return {
+        to,
+        ...(via !== undefined && { via }),
+        ...(metric !== undefined && !(isIpv6(to) && metric === DEFAULT_IPV6_METRIC) && { metric }),
+        isDynamic: protocol !== 'kernel' && !isStaticRoute(route),
+      };
+    });
 };

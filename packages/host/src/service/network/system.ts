@@ -1,5 +1,6 @@
 /** The effects of a network trial on the kernel and on systemd. */
-import { getNetworkFileName } from '@quorate/core/hosts/network/render';
+import { uptime } from 'node:os';
+import { getNetworkFileName, isOwnNetworkFile } from '@quorate/core/hosts/network/render';
 import type { HostLink, HostNetworkReport, NetworkProbe } from '@quorate/core/hosts/network/report';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
@@ -20,6 +21,9 @@ export type NetworkSystem = {
   /** Ensures that the trial is reverted at the next boot, and after `seconds` even if this process hangs or stops. */
   readonly arm: (seconds: number) => Promise<void>;
   readonly disarm: () => Promise<void>;
+  /** Waits until a host that has just booted has found and named its NICs, so that a slow one is not taken for lost. */
+  readonly waitForNics: (signal: AbortSignal) => Promise<void>;
+  readonly reload: () => Promise<void>;
   /** Calls `writeFiles` with the names of the files to write even if they are unchanged, and applies the files. */
   readonly converge: (
     transition: Transition,
@@ -29,6 +33,7 @@ export type NetworkSystem = {
 
 const BOOT_UNIT = 'quorate-network-revert.service';
 const TIMER_UNIT = 'quorate-network-trial';
+const NIC_WAIT_SECONDS = 60;
 const SETTLE = { intervalMs: 250, maxRounds: 40, repairRounds: 6 };
 
 export const createNetworkSystem = ({ clock, logger }: { clock: Clock; logger: Logger }): NetworkSystem => {
@@ -38,6 +43,9 @@ export const createNetworkSystem = ({ clock, logger }: { clock: Clock; logger: L
     const errors = await runIpBatch(commands);
     if (errors !== '') logger.warn({ commands, errors }, 'some network commands failed');
   };
+  // A revert must also work if systemd-networkd has crashed or D-Bus does not respond.
+  const reload = async () =>
+    void (await runTool('networkctl', 'reload').catch(() => runTool('systemctl', 'restart', 'systemd-networkd')));
   const pause = () => clock.sleep(SETTLE.intervalMs, new AbortController().signal);
   /**
    * Waits until systemd-networkd has let go of the released links, because it removes their addresses after the reload
@@ -47,7 +55,7 @@ export const createNetworkSystem = ({ clock, logger }: { clock: Clock; logger: L
     for (let round = 0; round < SETTLE.maxRounds; round += 1) {
       await pause();
       const links = (await listNetworkdLinks()) ?? [];
-      const own = links.filter(({ Name, NetworkFile }) => NetworkFile?.endsWith(`/${getNetworkFileName(Name)}`));
+      const own = links.filter(({ NetworkFile }) => isOwnNetworkFile(NetworkFile));
       const failed = links
         .filter((link) => link.AdministrativeState === 'failed' && (own.includes(link) || released.includes(link.Name)))
         .map(({ Name }) => Name);
@@ -76,14 +84,19 @@ export const createNetworkSystem = ({ clock, logger }: { clock: Clock; logger: L
       await runTool('systemd-run', ...timer, 'systemctl', 'restart', HOST_UNIT);
     },
     disarm,
+    waitForNics: async (signal) => {
+      await clock.sleep(1_000 * Math.max(0, NIC_WAIT_SECONDS - uptime()), signal);
+      // A container has no udev.
+      await runTool('udevadm', 'settle', '--timeout=30').catch(() => undefined);
+    },
+    reload,
     converge: async (transition, writeFiles) => {
       const plan = planKernelChanges(transition, await observeLinks());
       await writeFiles(plan.reconfigured.map(getNetworkFileName));
       await runIp(plan.beforeReload);
       // systemd-networkd creates a device again only if it has noticed the deletion before the reload.
       if (plan.beforeReload.length > 0) await pause();
-      // A revert must also work if systemd-networkd has crashed or D-Bus does not respond.
-      await runTool('networkctl', 'reload').catch(() => runTool('systemctl', 'restart', 'systemd-networkd'));
+      await reload();
       await settle(plan.released);
       await runIp(plan.afterReload);
     },

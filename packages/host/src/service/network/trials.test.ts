@@ -29,7 +29,7 @@ const clock: Clock = { ...systemClock, sleep: (ms, signal) => systemClock.sleep(
 const startHost = async () => {
   const dir = await mkdtemp(join(tmpdir(), 'quorate-network-'));
   await writeFile(join(dir, '20-wired.network'), 'of the administrator');
-  const kernel = { failures: 0, isArmed: false, links, reachable: ['10.20.0.5'] };
+  const kernel = { failures: 0, reloads: 0, isArmed: false, links, reachable: ['10.20.0.5'] };
   const system: NetworkSystem = {
     observeLinks: async () => kernel.links,
     hasDevice: async (name) => name === 'wg0',
@@ -38,6 +38,8 @@ const startHost = async () => {
     findReadOnlyReasons: async () => readOnly,
     arm: async () => void Object.assign(kernel, { isArmed: true }),
     disarm: async () => void Object.assign(kernel, { isArmed: false }),
+    waitForNics: async () => undefined,
+    reload: async () => void Object.assign(kernel, { reloads: kernel.reloads + 1 }),
     converge: async (_, writeFiles) => {
       await writeFiles([]);
       if (kernel.failures-- > 0) throw new Error('the reload failed');
@@ -170,6 +172,43 @@ it('restores the files with the script of the boot unit, which leaves a committe
   await boot();
   expect(await readFiles()).toEqual(committed);
   expect(await trials.observe()).toMatchObject({ config: FIRST, trial: { phase: 'reverted', revertCause: 'boot' } });
+});
+
+it('matches a NIC of an older configuration by its address, and follows its new name and its replacement', async () => {
+  const { dir, kernel, trials, start, apply } = await startHost();
+  const read = (file: string) => readFile(join(dir, `05-quorate-${file}`), 'utf8').catch(() => null);
+  const networkFile = '/x/05-quorate-eno2.network';
+  await mkdir(join(dir, '05-quorate-eno2.network.d'));
+  await writeFile(join(dir, '05-quorate-eno2.network.d/own.conf'), 'drop-in');
+  kernel.links = [exampleLink('eno2', { permanentMacAddress: '04:00:00:00:00:0a', networkFile })];
+  expect((await trials.observe()).config).toEqual(FIRST);
+  expect(await read('eno2.network')).toContain('PermanentMACAddress=04:00:00:00:00:0a');
+
+  kernel.links = [];
+  await apply('second', SECOND);
+  await trials.commit('second');
+  expect(await read('eno2.network')).toContain('PermanentMACAddress=04:00:00:00:00:0a');
+
+  kernel.links = [exampleLink('eno2np1', { permanentMacAddress: '04:00:00:00:00:0a', networkFile })];
+  expect((await trials.observe()).config.interfaces).toMatchObject([{ name: 'eno2np1' }, { ports: ['eno2np1'] }]);
+  expect([await read('eno2.network'), await read('eno2np1.network.d/own.conf')]).toEqual([null, 'drop-in']);
+  expect(kernel.reloads).toBe(0);
+
+  kernel.links = [exampleLink('eno2np1', { permanentMacAddress: '04:00:00:00:00:0b' })];
+  start();
+  await expect.poll(() => kernel.reloads).toBe(1);
+  expect(await read('eno2np1.network')).toMatch(/PermanentMACAddress=04:00:00:00:00:0b.*Bridge=br1/s);
+});
+
+it('creates a bond again if an option is removed', () => {
+  const build = (options: object) => toConfig({ type: 'bond', name: 'bond0', ports: ['eno1'], ...options });
+  const bond = exampleLink('bond0', {
+    type: 'bond',
+    bond: { mode: 'active-backup', hashPolicy: 'layer2', primary: 'eno1' },
+  });
+  const plan = (to: object) =>
+    planKernelChanges({ from: build({ primary: 'eno1' }), to: build(to), original: [] }, [bond]).beforeReload;
+  expect([plan({ primary: 'eno1' }), plan({})]).toEqual([[], ['link delete dev bond0']]);
 });
 
 it('creates a bond again for another mode, with its VLAN, but never the bridge that has the VMs', () => {

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { withoutPrefixLength } from '@quorate/core/hosts/network/config';
 import { findDrift } from '@quorate/core/hosts/network/drift';
+import { listNicAddresses } from '@quorate/core/hosts/network/nics';
 import { listChangedInterfaces } from '@quorate/core/hosts/network/plan';
 import { renderNetworkFiles } from '@quorate/core/hosts/network/render';
 import {
@@ -21,6 +22,7 @@ import type { Logger } from '@quorate/kit/logger';
 import { createMutex } from '@quorate/kit/mutex';
 import type * as z from 'zod';
 import { type NetworkFiles, type PendingTrial, withConfigFile } from './files';
+import { followHardware, planHardwareChange } from './follow-hardware';
 import type { NetworkSystem } from './system';
 
 type Deps = {
@@ -99,9 +101,9 @@ export const startTrials = (deps: Deps) => {
       return pending?.trial.id === id ? change(pending) : getFinished(id);
     });
 
-  void revertUntilDone('restart');
+  const observe = watchHardware(deps, exclusive, revertUntilDone('restart'));
   return {
-    observe: () => observeNetwork(deps),
+    observe,
     apply: (input: ApplyInput) =>
       exclusive(async () => {
         const report = await observeNetwork(deps);
@@ -150,6 +152,30 @@ export const startTrials = (deps: Deps) => {
       return withTrial(id, (pending) => revert(pending, 'requested'));
     },
   };
+};
+
+/** Returns the function that reports the network. After `reverted`, it first follows renamed and replaced NICs. */
+const watchHardware = (deps: Deps, exclusive: (run: () => Promise<void>) => Promise<void>, reverted: Promise<void>) => {
+  const { system, logger, signal } = deps;
+  let hasNics = false;
+  const warn = (error: unknown) => {
+    if (!signal.aborted) logger.warn({ causes: errorChain(error) }, 'failed to update the files of the managed NICs');
+  };
+  const observe = async (): Promise<HostNetworkReport> => {
+    const report = await observeNetwork(deps);
+    if (!hasNics || (await planHardwareChange(deps, report)) === null) return report;
+    await exclusive(async () => followHardware(deps, await observeNetwork(deps))).catch(warn);
+    return observeNetwork(deps);
+  };
+  // A host with a new card is unreachable, so no request would start the first update.
+  const start = async () => {
+    await reverted;
+    await system.waitForNics(signal);
+    hasNics = true;
+    if ((await deps.files.readConfig()).interfaces.length > 0) await observe();
+  };
+  void start().catch(warn);
+  return observe;
 };
 
 /** An unchanged interface counts only if this change has broken it. */
@@ -222,7 +248,8 @@ const beginTrial = async (deps: Deps, input: ApplyInput, report: HostNetworkRepo
 };
 
 const applyTrial = async ({ files, system, logger }: Deps, { trial, config, previous }: PendingTrial) => {
-  const rendered = withConfigFile(renderNetworkFiles(config, previous.links), config);
+  const nics = listNicAddresses(config, previous.links, await files.readNics());
+  const rendered = withConfigFile(renderNetworkFiles(config, previous.links, nics), config, nics);
   const transition = { from: previous.config, to: config, original: [] };
   await system.converge(transition, (touched) => files.replace(rendered, touched));
   logger.info({ id: trial.id, expiresAt: trial.expiresAt }, 'applied a network change as a trial');

@@ -168,6 +168,7 @@ const prepare: NetworkStep = async (deps, { id, title, startedBy, data }, { sign
   };
   const notes = [
     ...describePlan(plan),
+    ...plan.warnings,
     ...failed.map(({ message }) => `Not verified, because it fails before the change: ${message}.`),
   ];
   return { kind: 'next', changes: { trial }, notes };
