@@ -51,7 +51,7 @@ const HOST: Omit<Awaited<ReturnType<ApiServices['hostDisks']['list']>>, 'name'> 
       smart: { ...SMART, status: 'warning', reasons: ['unreadable sectors: 8'] },
     }),
     createDisk('c', { contents: ['gpt partition table', 'ntfs "photos"'] }),
-    createDisk('d', {}),
+    createDisk('d', { smart: { ...SMART, status: 'unknown', wearPercent: null } }),
     createZfsDisk('e', 'SERIAL-F'),
     createZfsDisk('f', 'SERIAL-E'),
     createDisk('g', {
@@ -69,6 +69,7 @@ const HOST: Omit<Awaited<ReturnType<ApiServices['hostDisks']['list']>>, 'name'> 
     { pool: 'nas', kind: 'nfs', state: 'mounted', source: 'nas:/vms', disks: [], mirror: null, isRegistered: true },
   ],
   systemMirror: SYSTEM_MIRROR,
+  otherArrays: [{ name: 'data', kind: 'btrfs', state: 'unknown', members: [], isInUse: true }],
   missingPackages: [],
 };
 
@@ -100,6 +101,8 @@ describe('quorate host disk', () => {
     const { out } = await run('list n1');
     expect(out).toMatch(/SERIAL-C .*available, fingerprint c{32}/);
     expect(out).toMatch(/safe +mirror +mounted, mirror degraded/);
+    expect(out).toMatch(/SERIAL-C .*passed +3% .*\nSERIAL-D .*unknown +unknown /);
+    expect(out).toMatch(/data +btrfs +unknown/);
     expect(out).toContain('Disk SERIAL-B: unreadable sectors: 8.');
     expect(out).toContain('The system mirror is degraded: SERIAL-A (active), SERIAL-G (stale).');
   });

@@ -22,6 +22,7 @@ import {
   describeMount,
   describeOldStorage,
   type OldStorageKind,
+  type OtherArray,
 } from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
@@ -46,6 +47,11 @@ const formatContents = ({ contents }: Disk): string => contents.join(', ') || 'n
 const formatUse = ({ use, fingerprint }: Disk): string =>
   `${use?.message ?? 'available'}${fingerprint === null ? '' : `, fingerprint ${fingerprint}`}`;
 
+const formatWear = ({ smart, isRotational }: Disk): string => {
+  if (smart.wearPercent !== null) return `${smart.wearPercent}%`;
+  return isRotational ? '' : 'unknown';
+};
+
 /** Returns one line for each set of disks that must be wiped together. */
 const formatWipeAdvice = (name: string, disks: readonly Disk[]): string[] => {
   const lines = disks.flatMap(({ id, oldStorage }) => {
@@ -66,13 +72,14 @@ const formatSystemMirror = ({ name, systemMirror: mirror }: ListHostDisksOutput)
 };
 
 const formatDisks = (output: ListHostDisksOutput, { terminal }: Session): string => {
-  const { name, disks, mounts, missingPackages } = output;
+  const { name, disks, mounts, otherArrays = [], missingPackages } = output;
   const diskTable = formatTable<Disk>(
     [
       { title: 'ID', cell: ({ id }) => id },
       { title: 'DEVICE', cell: ({ path }) => path },
       { title: 'SIZE', cell: ({ sizeBytes }) => formatBytes(sizeBytes) },
       { title: 'SMART', cell: ({ smart }) => smart.status },
+      { title: 'WEAR', cell: formatWear },
       { title: 'USE', cell: formatUse },
       { title: 'MODEL', cell: ({ model }) => model ?? '-', extra: 1 },
       { title: 'CONTENT', cell: ({ contents }) => contents.join(', ') || '-', extra: 2 },
@@ -90,6 +97,16 @@ const formatDisks = (output: ListHostDisksOutput, { terminal }: Session): string
     mounts,
     terminal,
   );
+  const arrayTable = formatTable<OtherArray>(
+    [
+      { title: 'ARRAY', cell: (array) => (array.isInUse ? array.name : `${array.name} (not in use)`) },
+      { title: 'TYPE', cell: ({ kind }) => kind },
+      { title: 'STATE', cell: ({ state }) => state },
+      { title: 'DISKS', cell: describeMembers },
+    ],
+    otherArrays,
+    terminal,
+  );
   const notes = toLines([
     ...disks.flatMap(({ id, smart }) => (smart.reasons.length > 0 ? [`Disk ${id}: ${smart.reasons.join(', ')}.`] : [])),
     ...formatWipeAdvice(name, disks),
@@ -99,6 +116,7 @@ const formatDisks = (output: ListHostDisksOutput, { terminal }: Session): string
     disks.length > 0 ? diskTable : `Host ${name} has no disks.\n`,
     formatSystemMirror(output),
     mounts.length > 0 && mountTable,
+    otherArrays.length > 0 && arrayTable,
     notes,
   ];
   return sections.filter(Boolean).join('\n');

@@ -12,6 +12,7 @@ const MOUNT_ROOT = '/mnt/quorate';
 export const MIN_DISK_BYTES = 2 ** 30;
 export const MAX_DISKS = 256;
 export const MAX_HOST_POOLS = 64;
+export const MAX_ARRAYS = 128;
 
 /** Returns the directory at which hosts mount the file system of a storage pool. */
 export const getMountPoint = (pool: string): string => `${MOUNT_ROOT}/${pool}`;
@@ -86,12 +87,12 @@ export const NfsSourceSchema = z
   );
 
 const SmartSchema = z.object({
-  /** `warning` means that the disk passes its own assessment, but has unreadable sectors or is worn out. */
+  /** `warning` means that the disk has not failed its own assessment, but has errors or is nearly worn out. */
   status: z.enum(['passed', 'warning', 'failing', 'unknown']),
-  /** The reasons for a status other than `passed`. */
+  /** The reasons for the status `warning` or `failing`. */
   reasons: z.array(HostTextSchema).max(16),
   reallocatedSectors: z.number().nullable(),
-  /** The used share of an SSD's rated endurance. It can exceed 100. */
+  /** The used share of an SSD's rated endurance. It can exceed 100, and is null if it is unknown. */
   wearPercent: z.number().nullable(),
   temperatureCelsius: z.number().nullable(),
   powerOnHours: z.number().nullable(),
@@ -138,17 +139,31 @@ const MirrorSchema = z.object({
    */
   state: z.enum(['healthy', 'syncing', 'rebuilding', 'degraded', 'inactive']),
   /** A `stale` disk is connected, but is missing from some or all arrays of the system mirror. */
-  members: z.array(z.object({ id: DiskIdSchema, state: z.enum(['active', 'rebuilding', 'failed', 'stale']) })).max(16),
+  members: z
+    .array(z.object({ id: DiskIdSchema, state: z.enum(['active', 'rebuilding', 'failed', 'stale', 'spare']) }))
+    .max(16),
   syncPercent: z.number().nullable(),
 });
 export type Mirror = z.infer<typeof MirrorSchema>;
 
-/** The RAID 1 arrays that hold the root file system or share its disks, with the state of the worst one. */
+/** The redundant md arrays that hold the root file system or share its disks, with the state of the worst one. */
 const SystemMirrorSchema = MirrorSchema.extend({
   /** True if the mirror has the installer's layout, so that Quorate can replace its disks. */
   isReplaceable: z.boolean(),
 });
 export type SystemMirror = z.infer<typeof SystemMirrorSchema>;
+
+/** An array that Quorate only monitors. Only an md array lists its members. */
+const OtherArraySchema = MirrorSchema.pick({ members: true }).extend({
+  name: HostTextSchema,
+  /** The level of an md array, such as `raid5`, or `lvm`, `zfs` or `btrfs`. */
+  kind: HostTextSchema,
+  /** An `unprotected` array runs, but its level has no redundancy. */
+  state: z.enum([...MirrorSchema.shape.state.options, 'unprotected', 'unknown']),
+  /** False if nothing on the array is mounted, as on old disks. */
+  isInUse: z.boolean(),
+});
+export type OtherArray = z.infer<typeof OtherArraySchema>;
 
 /** A file system that the host service has created or mounted for a storage pool. */
 export const HostMountSchema = z.object({
@@ -167,8 +182,10 @@ export type HostMount = z.infer<typeof HostMountSchema>;
 export const HostDisksSchema = z.object({
   disks: z.array(DiskSchema).max(MAX_DISKS),
   mounts: z.array(HostMountSchema).max(MAX_HOST_POOLS),
-  /** Absent if the root file system is not on a RAID 1 array. */
+  /** Absent if the root file system is not on a redundant md array. */
   systemMirror: SystemMirrorSchema.optional(),
+  /** The arrays that belong to neither the system mirror nor `mounts`. Absent if there are none. */
+  otherArrays: z.array(OtherArraySchema).max(MAX_ARRAYS).optional(),
   /** The Debian packages that are missing for SMART, local pools, mirrors or NFS. */
   missingPackages: z.array(z.string().max(32)).max(8),
 });
@@ -189,6 +206,7 @@ export const DisksReportSchema = z.object({
     .array(HostMountSchema.extend({ mirror: MirrorSchema.omit({ syncPercent: true }).nullable() }))
     .max(MAX_HOST_POOLS),
   systemMirror: SystemMirrorSchema.omit({ syncPercent: true }).optional(),
+  otherArrays: HostDisksSchema.shape.otherArrays,
 });
 export type DisksReport = z.infer<typeof DisksReportSchema>;
 
@@ -200,12 +218,21 @@ export const listMirrors = ({ systemMirror, mounts }: DisksReport) => [
   ),
 ];
 
+/** Lists the mirrors, and the other arrays in use, that have lost a disk. Only the latter have an `array`. */
+export const listDegradedMirrors = (report: DisksReport) => {
+  const others = (report.otherArrays ?? []).flatMap(({ name, state, isInUse }) =>
+    isInUse ? [{ pool: null, array: name, state, isReplaceable: false }] : [],
+  );
+  const mirrors = listMirrors(report).map(({ members, ...mirror }) => ({ ...mirror, array: undefined }));
+  return [...mirrors, ...others].filter(({ state }) => ['degraded', 'rebuilding', 'inactive'].includes(state));
+};
+
 /** Returns the state of a mirror for people, such as "rebuilding (40%)". */
 export const describeMirror = ({ state, syncPercent }: Mirror): string =>
   syncPercent === null ? state : `${state} (${syncPercent}%)`;
 
 /** Lists the disks of a mirror for people, such as "S1 (active), S2 (failed)". */
-export const describeMembers = ({ members }: Mirror): string =>
+export const describeMembers = ({ members }: Pick<Mirror, 'members'>): string =>
   members.map(({ id, state }) => `${id} (${state})`).join(', ');
 
 /** Returns the state of a mount for people, such as "mounted, mirror rebuilding (40%)". */

@@ -7,7 +7,7 @@ import {
   describeMirror,
   describeMount,
   getMountPoint,
-  type Mirror,
+  type OtherArray,
   type Smart,
 } from '@quorate/core/hosts/disks';
 import { formatBytes } from '@quorate/core/text/format';
@@ -37,27 +37,33 @@ const SMART_LABELS: Record<Smart['status'], readonly [Tone, string]> = {
   passed: ['ok', 'Passed'],
   warning: ['warning', 'Warning'],
   failing: ['critical', 'Failing'],
-  unknown: ['neutral', 'Not reported'],
+  unknown: ['neutral', 'Unknown'],
 };
 const MOUNT_KINDS: Record<Mount['kind'], string> = { disk: 'One disk', mirror: 'Mirror', nfs: 'NFS' };
 
-const MIRROR_TONES: Record<Mirror['state'], Tone> = {
+const MIRROR_TONES: Record<OtherArray['state'], Tone> = {
   healthy: 'ok',
   syncing: 'info',
   rebuilding: 'warning',
   degraded: 'critical',
   inactive: 'critical',
+  unprotected: 'neutral',
+  unknown: 'neutral',
 };
 
 const Detail = ({ children }: { readonly children: string }) => (
   <span className="block text-xs font-normal wrap-anywhere text-soft">{children}</span>
 );
 
-const describeSmart = ({ reasons, temperatureCelsius, wearPercent, reallocatedSectors }: Smart): string =>
+const describeSmart = ({
+  smart: { reasons, temperatureCelsius, wearPercent, reallocatedSectors },
+  isRotational,
+}: Disk): string =>
   [
     ...reasons,
     ...(temperatureCelsius === null ? [] : [`${temperatureCelsius} °C`]),
     ...(wearPercent === null ? [] : [`${wearPercent}% worn`]),
+    ...(wearPercent === null && !isRotational ? ['wear unknown'] : []),
     ...(reallocatedSectors ? [`reallocated sectors: ${reallocatedSectors}`] : []),
   ].join(', ');
 
@@ -80,10 +86,10 @@ const DISK_COLUMNS: Column<Disk>[] = [
   },
   {
     header: 'SMART',
-    cell: ({ smart }) => (
+    cell: (disk) => (
       <>
-        <StatusLabel tone={SMART_LABELS[smart.status][0]}>{SMART_LABELS[smart.status][1]}</StatusLabel>
-        <Detail>{capitalize(describeSmart(smart))}</Detail>
+        <StatusLabel tone={SMART_LABELS[disk.smart.status][0]}>{SMART_LABELS[disk.smart.status][1]}</StatusLabel>
+        <Detail>{capitalize(describeSmart(disk))}</Detail>
       </>
     ),
   },
@@ -123,6 +129,13 @@ const MOUNT_COLUMNS: Column<Mount>[] = [
     cell: (mount) => <StatusLabel tone={getMountTone(mount)}>{capitalize(describeMount(mount))}</StatusLabel>,
   },
   { header: 'Storage', cell: describeStorage },
+];
+
+const ARRAY_COLUMNS: Column<OtherArray>[] = [
+  { header: 'Array', cell: ({ name, isInUse }) => (isInUse ? name : `${name} (not in use)`) },
+  { header: 'Type', cell: ({ kind }) => kind },
+  { header: 'State', cell: ({ state }) => <StatusLabel tone={MIRROR_TONES[state]}>{capitalize(state)}</StatusLabel> },
+  { header: 'Disks', cell: (array) => describeMembers(array) || 'Not listed' },
 ];
 
 /** The tab of a host that shows its disks, and the pools that Quorate has created or mounted on it. */
@@ -219,6 +232,7 @@ const CurrentDisks = ({ name, problem }: { readonly name: string; readonly probl
       )}
       {result && <SkippedNodes {...result} />}
       <SystemMirrorPanel {...data} onReplace={setRequest} />
+      <OtherArraysPanel arrays={data.otherArrays} />
       <Panel title="Physical disks" flush>
         {data.disks.length === 0 ? (
           <p className="p-4 text-soft">The host reports no disks.</p>
@@ -290,6 +304,18 @@ const SystemMirrorPanel = ({
     </Panel>
   );
 };
+
+const OtherArraysPanel = ({ arrays }: { readonly arrays: OtherArray[] | undefined }) =>
+  arrays && (
+    <Panel title="RAID arrays" flush>
+      <DataTable
+        label="RAID arrays"
+        rows={arrays}
+        getRowId={({ kind, name }) => `${kind}/${name}`}
+        columns={ARRAY_COLUMNS}
+      />
+    </Panel>
+  );
 
 const SkippedNodes = ({ action, pool, skipped }: NfsResult) =>
   skipped.length > 0 && (

@@ -1,6 +1,6 @@
 import type { Host as ManagedHost } from '@quorate/core/api/hosts';
 import type { Node } from '@quorate/core/api/nodes';
-import { listMirrors } from '@quorate/core/hosts/disks';
+import { listDegradedMirrors } from '@quorate/core/hosts/disks';
 import { findNetworkProblems } from '@quorate/core/hosts/network/drift';
 import { formatPlural } from '../../lib/format';
 
@@ -25,7 +25,7 @@ const listVmProblems = (status: Node['status']): HostProblem[] => [
 ];
 
 const listSystemProblems = (report: NonNullable<ManagedHost['report']>): HostProblem[] => {
-  const mirrors = listMirrors(report.disks).filter(({ state }) => state !== 'healthy' && state !== 'syncing');
+  const mirrors = listDegradedMirrors(report.disks);
   const isRebuilding = mirrors.every(({ state }) => state === 'rebuilding');
   const disks = report.disks.disks.filter(({ smart }) => smart.reasons.length > 0);
   const isFailing = disks.some(({ smart }) => smart.status === 'failing');
@@ -33,7 +33,7 @@ const listSystemProblems = (report: NonNullable<ManagedHost['report']>): HostPro
     {
       items: mirrors,
       tab: 'disks',
-      text: `Mirror ${isRebuilding ? 'rebuilding' : 'degraded'}`,
+      text: `${mirrors.some(({ array }) => array) ? 'RAID' : 'Mirror'} ${isRebuilding ? 'rebuilding' : 'degraded'}`,
       isCritical: !isRebuilding,
     },
     { items: disks, tab: 'disks', text: isFailing ? 'Disk failing' : 'Disk warning', isCritical: isFailing },

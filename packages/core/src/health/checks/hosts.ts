@@ -8,8 +8,9 @@ import type { HealthView, SilentHostFacts } from '../health-view';
 
 type DegradedMirror = {
   readonly host: string;
-  /** Null for the system mirror. */
+  /** Null for the system mirror, and for an array that Quorate only monitors, whose name is in `array`. */
   readonly pool: string | null;
+  readonly array?: string;
   readonly state: string;
   readonly isReplaceable: boolean;
 };
@@ -71,15 +72,12 @@ export const hostChecks = {
     example: [{ host: 'host-4', pool: 'fast', state: 'degraded', isReplaceable: true }],
     describe: (mirrors) => ({
       severity: mirrors.every(({ state }) => state === 'rebuilding') ? 'warning' : 'critical',
-      title: `A mirror is degraded on ${nameHosts(mirrors)}.`,
-      impact: mirrors.some(({ pool }) => pool === null)
-        ? 'If the last system disk fails, the host stops, and its operating system and the data on that disk are lost.'
-        : 'The VM disks in the storage pool are lost if its last disk fails.',
-      evidence: describeFirst(
-        mirrors,
-        ({ host, pool, state }) =>
-          `${host}: the ${pool === null ? 'system mirror' : `mirror of pool ${pool}`} is ${state}`,
-      ),
+      title: `A ${mirrors.some(({ array }) => array) ? 'RAID array' : 'mirror'} is degraded on ${nameHosts(mirrors)}.`,
+      impact: describeMirrorImpact(mirrors),
+      evidence: describeFirst(mirrors, ({ host, pool, array, state }) => {
+        const mirror = pool === null ? 'system mirror' : `mirror of pool ${pool}`;
+        return `${host}: the ${array ? `array ${array}` : mirror} is ${state}`;
+      }),
       remedy: describeMirrorRemedy(mirrors),
     }),
   }),
@@ -189,11 +187,21 @@ const nameHosts = (items: readonly { readonly host: string }[]): string => {
   return size === 1 ? `host ${items[0]?.host}` : `${size} hosts`;
 };
 
+const describeMirrorImpact = (mirrors: readonly DegradedMirror[]): string => {
+  if (mirrors.some(({ pool, array }) => pool === null && !array))
+    return 'If another system disk fails, the host can stop, and lose its operating system and the data on those disks.';
+  return mirrors.some(({ array }) => array)
+    ? 'The data on the array can be lost if another of its disks fails.'
+    : 'The VM disks in the storage pool are lost if its last disk fails.';
+};
+
 const describeMirrorRemedy = (mirrors: readonly DegradedMirror[]): string => {
   const mirror = mirrors.find(({ state }) => state !== 'rebuilding');
   if (mirror === undefined)
     return `Wait until the copy is complete. "quorate host disk list ${mirrors[0]?.host}" shows its progress.`;
-  const { host, pool, isReplaceable } = mirror;
+  const { host, pool, array, isReplaceable } = mirror;
+  if (array)
+    return `Run "quorate host disk list ${host}" to see the arrays. Replace the failed or missing disk of ${array} with mdadm, lvconvert, zpool or btrfs.`;
   if (!isReplaceable)
     return `Run "quorate host disk list ${host}" to see the disks. Replace the failed or missing disk with mdadm, and install the boot loader on the new disk.`;
   return `Connect a new disk, or the one that was missing, and run "quorate host disk replace ${host} ${pool ?? '--system'} --disk ID".`;

@@ -5,7 +5,7 @@ import { isBypassed } from '@quorate/core/storage/bypass';
 import type { Bypass } from '@quorate/core/storage/ceph';
 import * as z from 'zod';
 import { run } from '../disks/programs';
-import { type Command, runCommands } from './commands';
+import { type Command, parseOutput, runCommands } from './commands';
 import { type CephRuntime, getOsdSocketPath } from './local';
 import { BYPASS_KEY, readMaps } from './state';
 
@@ -50,7 +50,7 @@ export const probeOsd = async (runtime: CephRuntime, uuid: string): Promise<numb
   const args = ['--admin-daemon', getOsdSocketPath(runtime, uuid), 'bench', PROBE_BYTES, PROBE_BYTES];
   try {
     const output = await run('ceph', args, { timeoutMs: PROBE_TIMEOUT_MS });
-    return BenchSchema.parse(JSON.parse(output)).elapsed_sec * 1_000;
+    return parseOutput(BenchSchema, output).elapsed_sec * 1_000;
   } catch (error) {
     return isAppError(error, 'TIMEOUT') ? PROBE_TIMEOUT_MS : null;
   }

@@ -63,8 +63,12 @@ export const runCommands = async (
   return commands.map((command, index) => requireSuccess(command, results[index]));
 };
 
-export const parseOutput = <T>(schema: z.ZodType<T>, output: Buffer | undefined): T =>
-  schema.parse(JSON.parse(`${output}`));
+/** Matches strings too, so that their content is skipped. */
+const STRING_OR_NON_FINITE = /("[^"\\]*(?:\\.[^"\\]*)*")|-?\b(?:inf|nan)\b/g;
+
+/** Ceph prints the result of a division by zero as `inf` or `nan`, which JSON lacks. Such a value becomes null. */
+export const parseOutput = <T>(schema: z.ZodType<T>, output: Buffer | string | undefined): T =>
+  schema.parse(JSON.parse(`${output}`.replace(STRING_OR_NON_FINITE, (_, text?: string) => text ?? 'null')));
 
 /** Returns the key of a Ceph user, which is created with these capabilities if it does not exist. */
 export const ensureUser = async (runtime: CephRuntime, entity: string, caps: readonly string[]): Promise<string> => {

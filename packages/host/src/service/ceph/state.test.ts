@@ -1,7 +1,15 @@
 import { describe, expect, it } from 'vitest';
+import * as z from 'zod';
+import { parseOutput } from './commands';
 import { isOnlyPeering } from './state';
 
 const NOW_MS = Date.UTC(2027, 0, 1, 3, 25, 20);
+
+it("reads the numbers in Ceph's output that JSON lacks as null, and leaves strings alone", () => {
+  const output = String.raw`{"score":inf,"use": -nan,"all":[nan,-inf,-1e3],"inf":"a \":inf, b\\","c":nan}`;
+  const expected = { score: null, use: null, all: [null, null, -1_000], inf: 'a ":inf, b\\', c: null };
+  expect(parseOutput(z.unknown(), Buffer.from(output))).toEqual(expected);
+});
 
 describe('isOnlyPeering', () => {
   // The times have the format of Ceph 18.2.7.

@@ -16,6 +16,8 @@ const OptionalText = z
   .transform((text) => text?.trim().slice(0, 100) || null);
 
 const DeviceSchema = z.object({
+  /** Differs from `kname` for a volume of the device mapper, such as /dev/mapper/vg-root. */
+  name: z.string().optional(),
   /** The device path, such as /dev/sda. */
   kname: z.string(),
   type: z.string(),

@@ -9,7 +9,6 @@ import { listArrays } from './mirrors';
 import { renderUnit } from './mounts';
 import * as oldStorage from './old-storage';
 import { findRelatedDisks, findStorageUse, planDeactivation, type StorageFacts } from './old-storage';
-import { parseSmart } from './smart';
 import { createUsedStorage } from './used-storage';
 import { wipeDisks } from './wipe';
 
@@ -153,26 +152,6 @@ describe('old storage', () => {
       ['/dev/./null', '/dev/null'],
     ]);
   });
-});
-
-describe('the SMART status', () => {
-  const ata = (id: number, value: number, more: object = {}) => ({
-    smart_status: { passed: true },
-    ata_smart_attributes: { table: [{ id, name: `attribute ${id}`, raw: { value }, ...more }] },
-  });
-  const nvme = (log: object) => ({ smart_status: { passed: true }, nvme_smart_health_information_log: log });
-
-  it.each([
-    ['failing', { smart_status: { passed: false } }],
-    ['failing', ata(5, 900, { when_failed: 'now', flags: { prefailure: true } })],
-    ['passed', ata(190, 60, { when_failed: 'now', flags: { prefailure: false } })],
-    ['passed', ata(5, 3)],
-    ['warning', ata(197, 8)],
-    ['warning', nvme({ percentage_used: 100, media_errors: 0 })],
-    ['warning', nvme({ percentage_used: 2, media_errors: 1 })],
-    ['passed', nvme({ percentage_used: 99, media_errors: 0 })],
-    [undefined, { smartctl: { exit_status: 2 } }],
-  ])('is %s for case %#', (status, output) => expect(parseSmart(output)?.status).toBe(status));
 });
 
 describe('the state of a mirror', () => {

@@ -1,4 +1,4 @@
-/** Creates RAID 1 arrays with mdadm, and reads their state from sysfs. See the kernel's admin-guide/md.rst. */
+/** Creates RAID 1 arrays with mdadm, and reads the state of all arrays from sysfs. See the kernel's admin-guide/md.rst. */
 import { readdir, readFile } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Mirror } from '@quorate/core/hosts/disks';
@@ -14,13 +14,18 @@ type Member = {
 export type MdArray = Omit<Mirror, 'members'> & {
   readonly path: string;
   readonly uuid: string;
-  /** True for RAID 1, and for an array that has no level because it has not started. */
-  readonly mayBeMirror: boolean;
+  /** The kernel's name, such as `raid5`. It is empty for an array that has not started. */
+  readonly level: string;
+  /** True for a level that survives the loss of a disk, and for an array that has not started. */
+  readonly isRedundant: boolean;
+  /** The container of a firmware RAID only holds the metadata of other arrays, and never starts. */
+  readonly isContainer: boolean;
   readonly members: readonly Member[];
   /** The size that a new member needs. */
   readonly memberBytes: number;
 };
 
+export const REDUNDANT_LEVEL = /^raid(1|4|5|6|10)$/;
 /** mdadm puts its metadata in front of the data. A fixed size makes the required size of a replacement predictable. */
 const DATA_OFFSET_BYTES = 128 * 2 ** 20;
 /** This much of the smaller disk stays unused, because disks of the same nominal size differ slightly. */
@@ -28,7 +33,7 @@ const SLACK_BYTES = 128 * 2 ** 20;
 
 /** Lists the host's MD arrays, including those that are not running. */
 export const listArrays = async (sysBlock = '/sys/block'): Promise<MdArray[]> => {
-  const names = (await readdir(sysBlock)).filter((name) => /^md/.test(name));
+  const names = (await readdir(sysBlock)).filter((name) => /^md/.test(name)).sort();
   return Promise.all(names.map((name) => readArray(`${sysBlock}/${name}/md`, `/dev/${name}`)));
 };
 
@@ -36,32 +41,31 @@ const readArray = async (directory: string, path: string): Promise<MdArray> => {
   // An array or a member can disappear between two reads.
   const read = async (name: string) => (await readFile(`${directory}/${name}`, 'utf8').catch(() => '')).trim();
   const entries = (await readdir(directory).catch(() => [])).filter((name) => name.startsWith('dev-')).sort();
-  const members = await Promise.all(
-    entries.map(async (entry): Promise<Member> => {
-      const flags = (await read(`${entry}/state`)).split(',');
-      const workingState = flags.includes('in_sync') ? 'active' : 'rebuilding';
-      return {
-        path: `/dev/${entry.slice('dev-'.length)}`,
-        state: flags.includes('faulty') ? 'failed' : workingState,
-        isBeingReplaced: flags.includes('want_replacement'),
-      };
-    }),
-  );
-  const state = toState({
-    arrayState: await read('array_state'),
-    action: await read('sync_action'),
-    members,
-    copies: Number.parseInt(await read('raid_disks'), 10) || 2,
-  });
+  const action = await read('sync_action');
+  const members: Member[] = [];
+  for (const entry of entries) {
+    const flags = (await read(`${entry}/state`)).split(',');
+    // A journal has no copy of the data.
+    if (flags.includes('journal') && !flags.includes('faulty')) continue;
+    members.push({
+      path: `/dev/${entry.slice('dev-'.length)}`,
+      state: toMemberState(flags, action),
+      isBeingReplaced: flags.includes('want_replacement'),
+    });
+  }
+  // An array that was reduced to one disk has no redundancy.
+  const slots = Math.max(2, Number.parseInt(await read('raid_disks'), 10) || 0);
+  const state = toState({ arrayState: await read('array_state'), action, members, slots });
   const level = await read('level');
-  // The container of a firmware RAID has external metadata, and never starts.
-  const isWaiting = level === '' && /^\d/.test(await read('metadata_version'));
+  const metadata = await read('metadata_version');
   const [, done, total] = /^(\d+) \/ (\d+)$/.exec(await read('sync_completed')) ?? [];
   const isCopying = (state === 'syncing' || state === 'rebuilding') && Number(total) > 0;
   return {
     path,
     uuid: await read('uuid'),
-    mayBeMirror: level === 'raid1' || isWaiting,
+    level,
+    isRedundant: REDUNDANT_LEVEL.test(level) || (level === '' && /^\d/.test(metadata)),
+    isContainer: /^external:\w/.test(metadata),
     state,
     members,
     syncPercent: isCopying ? Math.floor((100 * Number(done)) / Number(total)) : null,
@@ -69,11 +73,19 @@ const readArray = async (directory: string, path: string): Promise<MdArray> => {
   };
 };
 
-const toState = (array: { arrayState: string; action: string; members: readonly Member[]; copies: number }) => {
+/** The kernel has one flag for a hot spare and for a disk that it is filling. */
+const toMemberState = (flags: readonly string[], action: string): Member['state'] => {
+  if (flags.includes('faulty')) return 'failed';
+  if (flags.includes('in_sync')) return 'active';
+  return ['idle', 'frozen', 'check', 'repair'].includes(action) ? 'spare' : 'rebuilding';
+};
+
+const toState = (array: { arrayState: string; action: string; members: readonly Member[]; slots: number }) => {
   const count = (state: Member['state']) => array.members.filter((member) => member.state === state).length;
   if (['', 'clear', 'inactive', 'broken'].includes(array.arrayState) || count('active') === 0) return 'inactive';
-  if (count('active') < array.copies) return count('rebuilding') > 0 ? 'rebuilding' : 'degraded';
-  return array.action === 'resync' || array.action === 'recover' ? 'syncing' : 'healthy';
+  if (count('active') + count('rebuilding') < array.slots) return 'degraded';
+  if (count('active') < array.slots) return 'rebuilding';
+  return ['resync', 'recover', 'reshape'].includes(array.action) ? 'syncing' : 'healthy';
 };
 
 /**
@@ -86,7 +98,6 @@ export const requireReplaceable = (
   array: MdArray,
   old: { readonly id: string; readonly state: Member['state'] | undefined } | undefined,
 ): void => {
-  // An interrupted replacement leaves an idle spare in a healthy mirror, which must not block another attempt.
   if (array.state !== 'healthy' && array.members.some(({ state }) => state === 'rebuilding'))
     throw new AppError('CONFLICT', {
       message: 'the mirror is already being copied to another disk',

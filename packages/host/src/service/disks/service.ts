@@ -35,6 +35,7 @@ import {
 } from './mounts';
 import { deactivateDisks, findNeededDisks } from './needed-disks';
 import { inspectOldStorage, readStorageFacts, type StorageFacts } from './old-storage';
+import { listOtherArrays } from './other-arrays';
 import { listMissingPackages, requirePackages, run } from './programs';
 import { findReservedDisks } from './reserved-disks';
 import { createSmartReader } from './smart';
@@ -95,7 +96,7 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
           (await describeUse(disk, { mounts, owned, otherUses, readFacts }))),
         smart: await readSmart(disk),
       });
-    return { disks, mounts, systemMirror: describeSystemMirror(storage), missingPackages: await listMissingPackages() };
+    return { disks, mounts, ...(await describeArrays(storage, mounts)), missingPackages: await listMissingPackages() };
   };
 
   const observe = async (): Promise<DisksReport> => {
@@ -105,9 +106,8 @@ export const createDisks = ({ stateDir, signal }: Pick<HostContext, 'stateDir' |
     );
     const storage = await readStorage(blockDisks);
     const mounts = await describeMounts(store, storage);
-    const systemMirror = describeSystemMirror(storage);
     // The schema removes the values that change often.
-    return DisksReportSchema.parse({ problem: null, disks, mounts, ...(systemMirror && { systemMirror }) });
+    return DisksReportSchema.parse({ problem: null, disks, mounts, ...(await describeArrays(storage, mounts)) });
   };
   const readHost = async (reservations: readonly DeviceReservation[]) => ({
     listDisks: listBlockDisks,
@@ -159,6 +159,13 @@ const readStorage = async (disks: readonly BlockDisk[]): Promise<HostStorage> =>
   arrays: await listArrays(),
   hasBootloaderProgram: await pathExists(INSTALL_BOOTLOADER),
 });
+
+const describeArrays = async (storage: HostStorage, mounts: readonly HostMount[]) => {
+  const systemMirror = describeSystemMirror(storage);
+  const poolUuids = mounts.map(({ source }) => source);
+  const otherArrays = await listOtherArrays(storage, poolUuids);
+  return { ...(systemMirror && { systemMirror }), ...(otherArrays.length > 0 && { otherArrays }) };
+};
 
 const eraseDisk = (host: EraseHost, selection: DiskSelection, steps: EraseSteps): Promise<void> => {
   const forEach = (step: (disk: BlockDisk) => Promise<void>) => async (disks: readonly BlockDisk[]) => {

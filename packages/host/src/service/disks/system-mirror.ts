@@ -1,7 +1,7 @@
-/** Summarizes the RAID 1 arrays of the operating system as one mirror of whole disks. Reads no device. */
+/** Summarizes the redundant arrays of the operating system as one mirror of whole disks. Reads no device. */
 import type { Mirror, SystemMirror } from '@quorate/core/hosts/disks';
 import { type BlockDisk, type Device, flatten } from './block-devices';
-import type { MdArray } from './mirrors';
+import { type MdArray, REDUNDANT_LEVEL } from './mirrors';
 
 /** The disks and arrays of a host. `hasBootloaderProgram` is true on a host that the installer has set up. */
 export type HostStorage = {
@@ -26,11 +26,13 @@ export const belongsTo = (array: MdArray, disk: Device): boolean =>
   findMember(array, disk) !== undefined ||
   flatten(disk).some(({ fstype, uuid }) => fstype === 'linux_raid_member' && uuid === array.uuid);
 
-/** Lists the RAID 1 arrays that hold the root file system, also below LVM or LUKS, or that share its disks. */
-const listSystemArrays = ({ disks, arrays }: HostStorage): MdArray[] => {
+/** Lists the redundant arrays that hold the root file system, also below LVM or LUKS, or that share its disks. */
+export const listSystemArrays = ({ disks, arrays }: HostStorage): MdArray[] => {
   const holdsRoot = (device: Device) => flatten(device).some(({ mountpoints }) => mountpoints.includes('/'));
-  const rootDisks = disks.filter((disk) => flatten(disk).some((part) => part.type === 'raid1' && holdsRoot(part)));
-  return arrays.filter((array) => array.mayBeMirror && rootDisks.some((disk) => belongsTo(array, disk)));
+  const rootDisks = disks.filter((disk) =>
+    flatten(disk).some((part) => REDUNDANT_LEVEL.test(part.type) && holdsRoot(part)),
+  );
+  return arrays.filter((array) => array.isRedundant && rootDisks.some((disk) => belongsTo(array, disk)));
 };
 
 /** Returns the system's arrays in the order of their partitions, or null unless they have the installer's layout. */
@@ -43,10 +45,11 @@ export const findInstallerArrays = (storage: HostStorage): SystemArray[] | null 
     return array === undefined ? [] : [{ ...array, partitionName }];
   });
   const isComplete = named.length === MIRRORED_PARTITIONS.length && arrays.length === named.length;
-  return isComplete && storage.hasBootloaderProgram ? named : null;
+  const isRaid1 = arrays.every(({ level }) => level === 'raid1' || level === '');
+  return isComplete && isRaid1 && storage.hasBootloaderProgram ? named : null;
 };
 
-/** Returns undefined if the root file system is not on a RAID 1 array. */
+/** Returns undefined if the root file system is not on a redundant md array. */
 export const describeSystemMirror = (storage: HostStorage): SystemMirror | undefined => {
   const arrays = listSystemArrays(storage);
   const worst = WORST_STATE_FIRST.find((state) => arrays.some((array) => array.state === state));
@@ -75,7 +78,7 @@ const isCopying = (state: Mirror['state']): boolean => state === 'rebuilding' ||
 
 const toMemberState = (disk: BlockDisk, arrays: readonly MdArray[]): Mirror['members'][number]['state'] => {
   const states = arrays.map((array) => findMember(array, disk)?.state ?? 'stale');
-  return (['failed', 'stale', 'rebuilding'] as const).find((state) => states.includes(state)) ?? 'active';
+  return (['failed', 'stale', 'rebuilding', 'spare'] as const).find((state) => states.includes(state)) ?? 'active';
 };
 
 /** The kernel copies the arrays of a disk one after the other. An array that is waiting reports no progress. */

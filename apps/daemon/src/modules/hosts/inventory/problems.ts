@@ -1,5 +1,5 @@
 import type { PublishedFacts } from '@quorate/core/health/catalog';
-import { listMirrors } from '@quorate/core/hosts/disks';
+import { listDegradedMirrors } from '@quorate/core/hosts/disks';
 import { findNetworkProblems } from '@quorate/core/hosts/network/drift';
 import type { HostRecord } from '../../nodes/host-service/reports';
 
@@ -18,8 +18,6 @@ export const findHostProblems = (records: readonly HostRecord[]): Partial<Publis
     ),
   ),
   HOST_MIRROR_DEGRADED: records.flatMap(({ name, report }) =>
-    (report ? listMirrors(report.disks) : []).flatMap(({ pool, state, isReplaceable }) =>
-      state === 'healthy' || state === 'syncing' ? [] : [{ host: name, pool, state, isReplaceable }],
-    ),
+    (report ? listDegradedMirrors(report.disks) : []).map((mirror) => ({ host: name, ...mirror })),
   ),
 });

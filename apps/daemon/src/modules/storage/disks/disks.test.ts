@@ -127,6 +127,25 @@ describe('the report of a host', () => {
     expect(buildHealthCheck('HOST_MIRROR_DEGRADED', foreign).remedy).toContain('mdadm');
   });
 
+  it('alerts for another array only if it is in use and has lost a disk, and exports what is unknown', async () => {
+    const array = { kind: 'raid5', members: [], isInUse: true };
+    const other = toRecord('n2', {
+      disks: [{ id: 'B', path: '/dev/sdb', model: null, smart: { ...smart, status: 'unknown', reasons: [] } }],
+      otherArrays: [
+        { ...array, name: 'md0', state: 'degraded' },
+        { ...array, name: 'md1', state: 'degraded', isInUse: false },
+        { ...array, name: 'md2', state: 'unknown' },
+      ],
+    });
+    const mirrors = findHostProblems([other]).HOST_MIRROR_DEGRADED ?? [];
+    expect(mirrors).toMatchObject([{ host: 'n2', array: 'md0' }]);
+    expect(JSON.stringify(buildHealthCheck('HOST_MIRROR_DEGRADED', mirrors))).toContain('the array md0 is degraded');
+    const metrics = await renderDiskMetrics([other]);
+    expect(metrics).toContain('quorate_host_array_state{host="n2",array="md2",kind="raid5",state="unknown"} 1');
+    expect(metrics).toContain('quorate_host_disk_health_unknown{host="n2",disk="B"} 1');
+    expect(metrics).not.toContain('quorate_host_disk_healthy{');
+  });
+
   it('has metrics', async () => {
     expect((await renderDiskMetrics([record])).split('\n')).toEqual(
       expect.arrayContaining([

@@ -9,12 +9,14 @@ export const renderDiskMetrics = (records: readonly HostRecord[]): Promise<strin
   const createGauge = (name: string, label: string, help: string) =>
     new Gauge({ name, help, labelNames: ['host', label], registers: [registry] });
   const healthy = createGauge('quorate_host_disk_healthy', 'disk', 'Whether SMART reports no problem of the disk.');
+  const unknown = createGauge('quorate_host_disk_health_unknown', 'disk', 'Whether the disk has no SMART status.');
   const sectors = createGauge('quorate_host_disk_reallocated_sectors', 'disk', 'Sectors that the disk has replaced.');
   const wear = createGauge('quorate_host_disk_wear_ratio', 'disk', "Used share of an SSD's rated endurance.");
   const copies = createGauge('quorate_host_mirror_active_disks', 'pool', 'Disks with a complete copy of the mirror.');
   const mounted = createGauge('quorate_host_pool_mounted', 'pool', "Whether the host has mounted the pool's storage.");
   for (const { name: host, report } of records) {
     for (const { id, smart } of report?.disks.disks ?? []) {
+      unknown.labels(host, id).set(Number(smart.status === 'unknown'));
       if (smart.status !== 'unknown') healthy.labels(host, id).set(Number(smart.status === 'passed'));
       if (smart.reallocatedSectors !== null) sectors.labels(host, id).set(smart.reallocatedSectors);
       if (smart.wearPercent !== null) wear.labels(host, id).set(smart.wearPercent / 100);
@@ -26,5 +28,20 @@ export const renderDiskMetrics = (records: readonly HostRecord[]): Promise<strin
       copies.labels(host, pool ?? '').set(state === 'inactive' ? 0 : active.length);
     }
   }
+  addArrayStates(registry, records);
   return registry.metrics();
+};
+
+const addArrayStates = (registry: Registry, records: readonly HostRecord[]): void => {
+  const arrayState = new Gauge({
+    name: 'quorate_host_array_state',
+    help: 'Is 1 for the current state of the system mirror and of each array that Quorate only monitors.',
+    labelNames: ['host', 'array', 'kind', 'state'],
+    registers: [registry],
+  });
+  for (const { name: host, report } of records) {
+    const { systemMirror, otherArrays = [] } = report?.disks ?? {};
+    if (systemMirror) arrayState.labels(host, 'system', 'md', systemMirror.state).set(1);
+    for (const { name, kind, state } of otherArrays) arrayState.labels(host, name, kind, state).set(1);
+  }
 };
