@@ -1,10 +1,11 @@
 // Provides test programs in `.quorate/tools/bin`, which tests search first. Programs that Debian lacks come from
-// conda-forge, without root.
+// conda-forge or PyPI.
 import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { capture, which } from './exec.mjs';
 import { etcdBin, toolsDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
+import { installPrograms } from './system-packages.mjs';
 
 /** Links the program whose path `provide` returns, unless the link already exists. */
 export async function linkProgram(name, provide) {
@@ -35,6 +36,34 @@ export function ensureSeaweedFs({ log }) {
 /** Provides actionlint, which checks the GitHub workflows. Throws as `ensureCondaProgram` does. */
 export function ensureActionlint({ log }) {
   return ensureCondaProgram({ program: 'actionlint', title: 'actionlint', spec: 'actionlint=1.7', log });
+}
+
+/** Provides Cloudbase-Init, and mtools, with which it reads a seed. Throws as `ensurePythonProgram` does. */
+export async function ensureCloudbaseInit({ log }) {
+  await installPrograms({ mlabel: 'mtools' }, { log });
+  await ensurePythonProgram({ program: 'cloudbase-init', title: 'cloudbase-init', version: '1.1.9', log });
+}
+
+/**
+ * Installs the package `title` from PyPI into the virtual environment `.quorate/tools/<title>`, and links its program.
+ *
+ * @param {{ program: string, title: string, version: string, log: (line: string) => void }} options
+ * @throws {SetupProblem} if the package cannot be installed
+ */
+export function ensurePythonProgram({ program, title, version, log }) {
+  const run = async (file, args) => {
+    const { status, stderr } = await capture(file, args);
+    if (status !== 0) throw new SetupProblem(`${title} could not be installed`, { detail: stderr.trim() });
+  };
+  return linkProgram(program, async () => {
+    await installPrograms({ '/usr/share/doc/python3-venv': 'python3-venv' }, { log });
+    log(`downloading ${title} from PyPI`);
+    const dir = join(toolsDir, title);
+    rmSync(dir, { recursive: true, force: true });
+    await run('/usr/bin/python3', ['-m', 'venv', dir]);
+    await run(join(dir, 'bin', 'pip'), ['install', '--quiet', '--only-binary', ':all:', `${title}==${version}`]);
+    return join(dir, 'bin', program);
+  });
 }
 
 async function download({ program, title, spec, log }) {

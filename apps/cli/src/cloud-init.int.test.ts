@@ -115,6 +115,20 @@ describe.skipIf(installedQemu === null)('cloud-init settings', () => {
     await succeed('vm start bare');
   });
 
+  it('passes a password to Windows in plain text, and replaces it in a reset', async () => {
+    const create = 'vm create ledger --image cloud --profile windows --memory 16M --no-start --password-stdin';
+    expect((await succeed(create, 'First-secret\n')).err).toContain('in plain text');
+    expect(await seedHas('ledger', '"passwd": "First-secret"')).toBe(true);
+    expect((await succeed('vm cloud-init set ledger --password-stdin', 'Next-secret\n')).err).toContain(
+      'runs all its steps again',
+    );
+    expect([await seedHas('ledger', 'First-secret'), await seedHas('ledger', '"passwd": "Next-secret"')]).toEqual([
+      false,
+      true,
+    ]);
+    for (const content of await findFiles(/(\.wal|\.json|\/db)$/)) expect(content.includes('Next-secret')).toBe(false);
+  });
+
   it('passes an Ignition configuration to a VM and to its clone', async () => {
     const create = 'vm create flatcar --image cloud --memory 16M --user-data';
     const config = { ignition: { version: '3.3.0' }, passwd: { users: [{ name: 'core', passwordHash: SECRET }] } };

@@ -44,6 +44,13 @@ describe('a cloud-init seed', () => {
     expect(parseSeed(state).vendorData.user).toMatchObject({ name: 'ada', ssh_authorized_keys: ADA.sshKeys });
   });
 
+  it('keeps a Windows password only until the next reset', () => {
+    const state = newSeedState(web, { ...ADA, isWindows: true, windowsPassword: 'Plain-1' });
+    expect(String(renderSeedFiles(state)['user-data'])).toContain('"passwd": "Plain-1"');
+    const reset = changeSeedState(state, { id: 'a', isWindows: false, passwordHash: '$6$other$hash' }, web);
+    expect(Object.values(renderSeedFiles(reset)).join()).not.toContain('Plain-1');
+  });
+
   it('identifies a DHCP client by its MAC', () => {
     expect(parseSeed(webSeed).ethernets.eth0).toMatchObject({ dhcp4: true, 'dhcp-identifier': 'mac' });
   });

@@ -73,19 +73,23 @@ export const keepsIdentity = ({ hasExistingGuest, vmId, originId }: SeedState): 
  * @returns `state` itself if the seed needs no change.
  */
 export const adaptSeedState = (state: SeedState, vm: Vm): SeedState => {
-  const { networkConfig, macs, originId } = state;
+  const { networkConfig, macs } = state;
   const network = networkConfig === null ? buildNetworkConfig(vm.nics) : replaceMacs(networkConfig, macs, vm.nics);
   const belongsToVm = state.vmId === vm.id;
   if (belongsToVm && network === state.network) return state;
-  const networkHash = createHash('sha256')
-    .update(network ?? '')
-    .digest('hex')
-    .slice(0, 12);
   const hostname = belongsToVm ? state.hostname : getLocalName(vm.name);
-  return { ...state, instanceId: `${originId}_${vm.id}_${networkHash}`, vmId: vm.id, hostname, network };
+  return withNewInstanceId({ ...state, vmId: vm.id, hostname, network });
 };
 
-/** Applies a user's change. Only a change of the network configuration causes a new instance ID. */
+/** Cloudbase-Init has no boothook, so a reset reaches a Windows guest only through a new instance ID. */
+const withNewInstanceId = (state: SeedState): SeedState => {
+  const { originId, vmId, network, isWindows, passwordResetId, keyResetId } = state;
+  const parts = [network, ...(isWindows ? [passwordResetId, keyResetId] : [])];
+  const hash = createHash('sha256').update(parts.join()).digest('hex').slice(0, 12);
+  return { ...state, instanceId: `${originId}_${vmId}_${hash}` };
+};
+
+/** Applies a user's change. Only a new network configuration, or a reset in Windows, causes a new instance ID. */
 export const changeSeedState = (state: SeedState, { id, ...change }: SeedChange, vm: Vm): SeedState => {
   const { user = state.user, passwordHash = state.passwordHash, sshKeys = state.sshKeys } = change;
   const { userDataBase64 = state.userDataBase64, networkConfig = state.networkConfig } = change;
@@ -99,11 +103,13 @@ export const changeSeedState = (state: SeedState, { id, ...change }: SeedChange,
     userDataBase64,
     networkConfig,
     ...(change.networkConfig !== undefined && { macs: getMacsBySlot(vm.nics) }),
-    ...(change.passwordHash !== undefined && { passwordResetId: id }),
+    ...(change.passwordHash !== undefined && { passwordResetId: id, windowsPassword: change.windowsPassword }),
+    ...(change.isWindows !== undefined && { isWindows: change.isWindows }),
     ...((change.sshKeys !== undefined || isNewUser) && {
       keyResetId: id,
       replacedKeys: [...new Set([...installedKeys, ...state.replacedKeys])].slice(0, MAX_REPLACED_KEYS),
     }),
   };
-  return adaptSeedState(changed, vm);
+  const isWindowsReset = changed.isWindows && [changed.passwordResetId, changed.keyResetId].includes(id);
+  return adaptSeedState(isWindowsReset ? withNewInstanceId(changed) : changed, vm);
 };

@@ -188,6 +188,7 @@ const filesByNeed = {
   debianKernel: /debian-kernel\.drill/,
   guestfs: /file-restore\.drill/,
   importTools: /independent-readers\.int/,
+  cloudbaseInit: /seed-windows\.int/,
   openTofu: /(opentofu|drills\/release)\.e2e/,
   release: /drills\/release\.e2e/,
   actionlint: /workflows\.e2e/,

@@ -34,7 +34,7 @@ export const CloudInitSchema = z.strictObject({
     .describe("Name of the guest user. Default: the image's user, or `quorate` if the image has none."),
   password: z.string().min(1).max(128).optional().meta({
     secret: true,
-    description: 'Password for signing in on the console. Only its hash is passed to the guest.',
+    description: 'Password for signing in on the console. Only its hash is passed to the guest, except to Windows.',
   }),
   sshKeys: SshKeysSchema.default([]).meta({ secret: true, description: 'SSH public keys of the guest user.' }),
   useSavedKeys: z

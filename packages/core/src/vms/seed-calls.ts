@@ -17,6 +17,10 @@ export const SeedSettingsSchema = z.object({
   sshKeys: z.array(z.string()).default([]),
   userDataBase64: z.string().nullable().default(null),
   networkConfig: z.string().nullable().default(null),
+  /** True if the seed is also for Cloudbase-Init. */
+  isWindows: z.boolean().optional(),
+  /** The password in plain text, because Cloudbase-Init accepts no hash. Only a Windows guest has it. */
+  windowsPassword: z.string().optional(),
 });
 export type SeedSettings = z.infer<typeof SeedSettingsSchema>;
 
@@ -28,6 +32,9 @@ export const SeedChangeSchema = z.object({
   sshKeys: z.array(z.string()).optional(),
   userDataBase64: z.string().nullable().optional(),
   networkConfig: z.string().nullable().optional(),
+  isWindows: z.boolean().optional(),
+  /** Replaced or removed whenever `passwordHash` changes. */
+  windowsPassword: z.string().optional(),
 });
 export type SeedChange = z.infer<typeof SeedChangeSchema>;
 

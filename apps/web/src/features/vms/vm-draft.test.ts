@@ -24,7 +24,7 @@ describe('the Create VM form', () => {
     expect(input.spec.powerState).not.toBe('stopped');
     expect(input.spec).toMatchObject({
       image: 'tiny-linux',
-      cloudInit: { user: 'quorate', password: expect.stringMatching(/^[a-z]{15}$/) },
+      cloudInit: { user: 'quorate', password: expect.stringMatching(/^[a-z]{15}X7$/) },
     });
   });
 

@@ -179,10 +179,10 @@ export const findUnusedName = (prefix: string, existingNames: readonly string[])
 
 /**
  * Generates a password with 60 bits of entropy. The 16 letters are easy to tell apart and are in the same position on
- * most keyboard layouts.
+ * most keyboard layouts. The suffix satisfies the default password policy of Windows Server.
  */
 const generatePassword = (): string =>
-  [...crypto.getRandomValues(new Uint8Array(15))].map((byte) => 'bcdefghjknprstux'[byte % 16]).join('');
+  `${[...crypto.getRandomValues(new Uint8Array(15))].map((byte) => 'bcdefghjknprstux'[byte % 16]).join('')}X7`;
 
 /** Parses port forwarding rules such as "2222:22, 5353:53/udp". Returns null if any rule is invalid. */
 export const parseForwards = (text: string): Forward[] | null => {

@@ -68,7 +68,7 @@ export const validateVm = async (target: Target<'VM'>, context: PlanContext): Pr
   if (spec.ha) requireSharedPools(target, context);
   if (spec.cloudInit === undefined) return;
   // Hashing a password is slow.
-  const seed = await toSeedSettings({ ...spec.cloudInit, password: undefined }, []);
+  const seed = await toSeedSettings({ ...spec.cloudInit, password: undefined }, [], settings);
   // Only the MAC addresses can cause an error. No configuration can match a MAC address that is generated later.
   const nics = (spec.nics ?? []).map(({ mac = '' }) => ({ mac, address: null, network: DEFAULT_NETWORK }));
   const options = { name, nics, needsLogin: false, allowInvalid: spec.cloudInit.allowInvalid };

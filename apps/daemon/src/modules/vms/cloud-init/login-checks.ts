@@ -21,8 +21,8 @@ const LOGIN_KEYS = /^(ssh_authorized_keys|ssh_import_id|password)$/;
 /** Commands and files can set up a login in ways that cannot be recognized in general. */
 const LOGIN_COMMAND = /authorized_keys|passwd|usermod|useradd|ssh-import-id|TrustedUserCAKeys/;
 
-/** Returns the problems of the user's name and keys. */
-export const checkAccount = ({ user, sshKeys }: Login): Warning[] => {
+/** Returns the problems of the user's name in a Linux guest. */
+export const checkUserName = ({ user }: Login): Warning[] => {
   const problems: Warning[] = [];
   if (user !== null && isSystemAccount(user))
     problems.push({
@@ -34,6 +34,12 @@ export const checkAccount = ({ user, sshKeys }: Login): Warning[] => {
       code: 'USER_NAME_IS_GROUP',
       message: `Some images have a system group named "${user}", so the user gets the primary group "users" instead.`,
     });
+  return problems;
+};
+
+/** Returns a warning for each key that sshd would not accept. */
+export const checkKeys = ({ sshKeys }: Login): Warning[] => {
+  const problems: Warning[] = [];
   for (const [index, line] of sshKeys.entries()) {
     const { type = '', lastFieldBytes = 0 } = parseAuthorizedKey(line) ?? {};
     const isWeak = type === 'ssh-dss' || (type === 'ssh-rsa' && lastFieldBytes < MIN_RSA_BYTES);

@@ -56,15 +56,19 @@ const warn = (problem: string): Warning => ({ code: 'NETWORK_CONFIG_MISMATCH', m
  *
  * @param nics - Null if the NICs are not known yet.
  */
-export const checkNetworkConfig = (text: string, nics: readonly CheckedNic[] | null): Warning[] => {
+export const checkNetworkConfig = (
+  text: string,
+  nics: readonly CheckedNic[] | null,
+  { isWindows = false } = {},
+): Warning[] => {
   const { value, problem } = readYaml(text);
   return [
     ...(problem === undefined ? [] : [invalid(problem)]),
-    ...(value === undefined ? [] : checkDocument(value, nics)),
+    ...(value === undefined ? [] : checkDocument(value, nics, isWindows)),
   ];
 };
 
-const checkDocument = (document: unknown, nics: readonly CheckedNic[] | null): Warning[] => {
+const checkDocument = (document: unknown, nics: readonly CheckedNic[] | null, isWindows: boolean): Warning[] => {
   const root = asMapping(document);
   const value = root !== null && 'network' in root ? root.network : document;
   const config = asMapping(value || {});
@@ -76,11 +80,27 @@ const checkDocument = (document: unknown, nics: readonly CheckedNic[] | null): W
 
   const devices = config.version === 1 ? getVersion1Devices(config) : getVersion2Devices(config);
   const problems = [...checkStructure(config), ...checkEntries(config)];
+  if (isWindows) problems.push(...checkForCloudbaseInit(config, devices));
   if (devices.some(({ addresses }) => !addresses.every(isAddress)))
     problems.push(invalid('has a static address that is not an IP address'));
   if (config.version === 2 && devices.some(({ addresses }) => addresses.some((address) => !address.includes('/'))))
     problems.push(invalid('has a static address without a prefix length such as "/24", which Netplan rejects'));
   return nics === null ? problems : [...problems, ...checkDevices(devices, nics)];
+};
+
+/** Finds valid configurations that Cloudbase-Init 1.1.9 fails on, or applies incorrectly. */
+const checkForCloudbaseInit = ({ version, config }: Mapping, devices: readonly Device[]): Warning[] => {
+  const subnets = asList(config).flatMap((entry) => asList(asMapping(entry)?.subnets));
+  const hasBothFamilies = ({ addresses }: Device) => new Set(addresses.map((ip) => ip.includes(':'))).size > 1;
+  return [
+    devices.some(({ isPhysical, mac }) => isPhysical && mac === null) &&
+      'selects a NIC without its MAC, but Cloudbase-Init finds NICs only by their MACs.',
+    subnets.some((subnet) => !/^(dhcp|static)6?$/.test(asText(asMapping(subnet)?.type))) &&
+      'has a subnet type at which Cloudbase-Init stops. Use only dhcp, dhcp6, static and static6.',
+    version === 2 &&
+      devices.some((device) => device.hasRoutes && hasBothFamilies(device)) &&
+      'has IPv4 and IPv6 addresses on one NIC, and Cloudbase-Init gives both the same gateway. Use version 1.',
+  ].flatMap((problem) => (problem ? [warn(problem)] : []));
 };
 
 const checkStructure = (config: Mapping): Warning[] => {

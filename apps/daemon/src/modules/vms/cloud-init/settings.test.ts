@@ -172,3 +172,39 @@ describe('the guest account', () => {
     expect(sshKeys).toEqual([`${KEY} a`, `${KEY} b`, KEY]);
   });
 });
+
+describe('a Windows guest', () => {
+  const getWindowsWarnings = (settings: Partial<SeedSettings>) => getWarnings({ isWindows: true, ...settings });
+
+  it('is the only kind of guest whose password stays in plain text', async () => {
+    const request = { password: 'Plain-1' };
+    expect(await toSeedSettings(request, [], { profile: 'windows' })).toMatchObject({ windowsPassword: 'Plain-1' });
+    expect(JSON.stringify(await toSeedSettings(request, [], { profile: 'emulated' }))).not.toContain('Plain-1');
+  });
+
+  it.each(['admin', 'users', 'a'.repeat(21), 'ada.'])('cannot have the user %s', (user) => {
+    expect(() => getWindowsWarnings({ user })).toThrow('Choose another name');
+  });
+
+  it.each([
+    [{ user: 'backup' }, []],
+    [{ windowsPassword: 'Plain-1' }, ['PASSWORD_IN_PLAIN_TEXT']],
+    [{ windowsPassword: 'lowercase123' }, ['PASSWORD_IN_PLAIN_TEXT', 'PASSWORD_TOO_SIMPLE']],
+    [withUserData('## template: jinja\n#ps1\n'), ['USER_DATA_CONFLICT']],
+  ])('with %j gets the warnings %j', (settings, codes) => expect(getWindowsWarnings(settings)).toEqual(codes));
+
+  it.each([
+    ['{version: 2, ethernets: {all: {match: {name: "e*"}, dhcp4: true}}}', 'only by their MACs'],
+    [
+      `{version: 1, config: [{type: physical, name: a, mac_address: "${MAC}", subnets: [{type: dhcp4}]}]}`,
+      'subnet type',
+    ],
+    [
+      `{version: 2, ethernets: {a: {match: {macaddress: "${MAC}"}, addresses: [10.92.0.3/24, "fd00::3/64"], gateway4: 10.92.0.1}}}`,
+      'same gateway',
+    ],
+  ])('is warned about %s, which suits cloud-init', (networkConfig, problem) => {
+    expect(check({ networkConfig })).toEqual([]);
+    expect(check({ networkConfig, isWindows: true })).toMatchObject([{ message: expect.stringContaining(problem) }]);
+  });
+});

@@ -4,11 +4,13 @@ import type { Warning } from '@quorate/core/api/warnings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { splitKeyLines } from '@quorate/core/vms/authorized-keys';
 import type { SeedSettings } from '@quorate/core/vms/seed-calls';
+import type { SomeVmSettings } from '@quorate/core/vms/vm-settings';
 import type { Parser } from '../../../platform/parsing/parser';
 import type { ParsingSession } from '../../../platform/parsing/service';
-import { checkAccount, checkConsumer, checkHasLogin, checkOverrides } from './login-checks';
+import { checkConsumer, checkHasLogin, checkKeys, checkOverrides, checkUserName } from './login-checks';
 import { type CheckedNic, checkNetworkConfig } from './network-config';
 import { inspectUserData } from './user-data';
+import { checkWindowsLogin } from './windows-checks';
 
 type SettingsRequest = Pick<CloudInit, 'user' | 'password' | 'userDataBase64'> & {
   readonly sshKeys?: readonly string[] | undefined;
@@ -19,9 +21,14 @@ type SettingsRequest = Pick<CloudInit, 'user' | 'password' | 'userDataBase64'> &
 /**
  * Hashes the password, splits key files into lines, adds the saved keys and encodes the user data.
  *
+ * @param vm - Only the profile `windows` keeps the password in plain text.
  * @throws AppError `INVALID_INPUT`.
  */
-export const toSeedSettings = async (request: SettingsRequest, savedKeys: readonly string[]): Promise<SeedSettings> => {
+export const toSeedSettings = async (
+  request: SettingsRequest,
+  savedKeys: readonly string[],
+  vm: SomeVmSettings = {},
+): Promise<SeedSettings> => {
   const { user = null, password, sshKeys = [], userData, userDataBase64 = null, networkConfig = null } = request;
   if (userData !== undefined && userDataBase64 !== null)
     throw new AppError('INVALID_INPUT', { message: 'specify either userData or userDataBase64, but not both' });
@@ -36,6 +43,7 @@ export const toSeedSettings = async (request: SettingsRequest, savedKeys: readon
     sshKeys: [...new Set([...sshKeys.flatMap(splitKeyLines), ...savedKeys])],
     userDataBase64: typeof userData === 'string' ? Buffer.from(userData).toString('base64') : userDataBase64,
     networkConfig,
+    ...(vm.profile === 'windows' && { isWindows: true, windowsPassword: password }),
   };
 };
 
@@ -75,13 +83,17 @@ export const seedParser: Parser<{ readonly settings: SeedSettings; readonly opti
 const MAX_NETWORK_WARNINGS = 10;
 
 const findSeedWarnings = (settings: SeedSettings, options: CheckOptions): Warning[] => {
-  const { userDataBase64, networkConfig } = settings;
+  const { userDataBase64, networkConfig, isWindows } = settings;
   const userData = userDataBase64 === null ? null : inspectUserData(userDataBase64);
   const warnings = [
-    ...checkAccount(settings),
-    ...(userData === null ? [] : [...userData.warnings, ...checkOverrides(settings, userData)]),
+    ...(isWindows ? checkWindowsLogin(settings, userData) : checkUserName(settings)),
+    ...checkKeys(settings),
+    ...(userData?.warnings ?? []),
+    ...(userData === null || isWindows ? [] : checkOverrides(settings, userData)),
     ...(userData === null ? [] : checkConsumer(settings, userData)),
-    ...(networkConfig === null ? [] : checkNetworkConfig(networkConfig, options.nics).slice(0, MAX_NETWORK_WARNINGS)),
+    ...(networkConfig === null
+      ? []
+      : checkNetworkConfig(networkConfig, options.nics, { isWindows }).slice(0, MAX_NETWORK_WARNINGS)),
     ...(options.needsLogin ? checkHasLogin(options.name, settings, userData) : []),
   ];
   const reserved = warnings.find(({ code }) => code === 'USER_NAME_RESERVED');

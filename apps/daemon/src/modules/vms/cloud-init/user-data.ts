@@ -13,6 +13,7 @@ export type UserDataContent = {
   /** The cloud-config document, which is empty for every other format. */
   readonly config: Mapping;
   readonly warnings: readonly Warning[];
+  readonly isTemplate?: boolean;
   /** True if the data, such as a script or a MIME message, could set up a login. */
   readonly isOpaque: boolean;
 };
@@ -36,7 +37,7 @@ export const inspectUserData = (base64: string): UserDataContent => {
   // Unlike `trimStart`, cloud-init does not skip a byte order mark.
   const start = text.replace(/^[ \t\r\n]+/, '').slice(0, 4_096);
   if (/^#!.*\r\n/.test(start)) return invalid('is a script with Windows line endings, which the guest cannot run');
-  if (OTHER_HEADER.test(start)) return OPAQUE;
+  if (OTHER_HEADER.test(start)) return { ...OPAQUE, isTemplate: start.startsWith('##') };
   if (/^#cloud-config/i.test(start)) return inspectCloudConfig(text);
   if (/^mime-version:/im.test(start)) return OPAQUE;
   if (/^(version|apiVersion): *["']?v1alpha1\b/m.test(text)) return { ...OPAQUE, consumer: 'Talos' };

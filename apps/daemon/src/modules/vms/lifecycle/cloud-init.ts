@@ -10,6 +10,7 @@ import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { SeedChangeSchema, type SeedSettings, seedCalls } from '@quorate/core/vms/seed-calls';
 import { getVolumePrefix, type VmNic, type VmSpec } from '@quorate/core/vms/vm';
 import { FALLBACK_USER } from '@quorate/core/vms/vm-defaults';
+import type { SomeVmSettings } from '@quorate/core/vms/vm-settings';
 import { findIgnitionConfig, IGNITION_USER } from '@quorate/qemu/ignition';
 import { digestSecrets, SeedDigestsSchema } from '../../resources/definitions/seed-digests';
 import type { VmRecord } from '../../resources/definitions/vm';
@@ -41,6 +42,7 @@ type NewSeedRequest = {
   /** The disk image, or null for an empty disk. `defaults.user` is the user that the image creates. */
   readonly image: { readonly name: string; readonly defaults?: { readonly user?: string | undefined } } | null;
   readonly nics: readonly VmNic[];
+  readonly settings: SomeVmSettings;
 };
 
 /**
@@ -57,7 +59,7 @@ export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, contex
   const hasCloudInit = isCloudImage && image.name !== TINY_LINUX_IMAGE;
   const usesSavedKeys = cloudInit?.useSavedKeys ?? (isCloudImage && !cloudInit?.sshKeys?.length);
   const savedKeys = usesSavedKeys ? await deps.sshKeys.getKeyLines(context.actor, context.signal) : [];
-  const requested = await toSeedSettings(cloudInit ?? {}, savedKeys);
+  const requested = await toSeedSettings(cloudInit ?? {}, savedKeys, request.settings);
   // Without credentials, naming a user would only lock that user's password or override the user data.
   const defaultUser = hasCredentials(requested) ? (image?.defaults?.user ?? FALLBACK_USER) : null;
   // Ignition creates no account for Quorate, but `quorate ssh` needs the name of one.
@@ -67,7 +69,8 @@ export const planNewSeed = async (deps: VmsDeps, request: NewSeedRequest, contex
 
   const options = { ...cloudInit, name, nics, needsLogin: hasCloudInit };
   const warnings = await checkSeedSettings(settings, options, () => deps.parsing.open(context.actor, context.signal));
-  const isRequested = Object.values(requested).some((value) => (Array.isArray(value) ? value.length > 0 : value));
+  const isRequested =
+    hasCredentials(requested) || Boolean(requested.user ?? requested.userDataBase64 ?? requested.networkConfig);
   if (isRequested && !isCloudImage) warnings.push(noCloudImageWarning(name));
   const summary: VmSpec['cloudInit'] = {
     hasUserData: settings.userDataBase64 !== null,
@@ -114,10 +117,18 @@ export const writeSeedForExistingGuest = async ({ call }: TaskContext, spec: VmS
   if (spec.seed !== null) await call(seedCalls.create, { vm: spec, settings: {}, hasExistingGuest: true });
 };
 
-/** Returns a warning if a VM whose NICs are new or have changed has a network configuration from its user. */
-export const getCustomNetworkWarnings = ({ name, cloudInit }: VmSpec): Warning[] => {
+const windowsRerunWarning = (name: string): Warning => ({
+  code: 'WINDOWS_SETUP_REPEATED',
+  message: `If the login or the network configuration in the seed of VM ${name} changes, Cloudbase-Init runs all its steps again, including the user data. The user then gets the last password that Quorate was given, or else a random one.`,
+});
+
+/** Returns the warnings about the seed of a VM whose NICs are new or have changed. */
+export const getSeedNetworkWarnings = ({ name, cloudInit, profile, seed }: VmSpec): Warning[] => {
   const message = `VM ${name} has a custom network configuration, and Quorate updates only the MACs in that configuration. Check its addresses and interfaces, or run "quorate vm cloud-init set ${name} --no-network-config".`;
-  return cloudInit?.hasNetworkConfig ? [{ code: 'NETWORK_CONFIG_MISMATCH', message }] : [];
+  return [
+    ...(cloudInit?.hasNetworkConfig ? [{ code: 'NETWORK_CONFIG_MISMATCH', message }] : []),
+    ...(profile === 'windows' && seed !== null ? [windowsRerunWarning(name)] : []),
+  ];
 };
 
 /**
@@ -153,11 +164,19 @@ const planChange = async (
       message: 'you have no saved SSH keys',
       hint: 'Save a key with "quorate account ssh-key create NAME FILE".',
     });
-  const settings = await toSeedSettings(input, savedKeys);
+  const settings = await toSeedSettings(input, savedKeys, spec);
   if (hasCredentials(settings)) settings.user ??= await findFirstUser(deps, spec, signal);
+  if (settings.isWindows && hasCredentials(settings) && (settings.user ?? spec.loginUser) === undefined)
+    throw new AppError('INVALID_INPUT', {
+      message: `the Windows user of VM ${spec.name} is not known`,
+      hint: 'Specify the user that gets the password or the SSH keys.',
+    });
   const change = {
     ...(settings.user !== null && { user: settings.user }),
-    ...(settings.passwordHash !== null && { passwordHash: settings.passwordHash }),
+    ...(settings.passwordHash !== null && {
+      passwordHash: settings.passwordHash,
+      windowsPassword: settings.windowsPassword,
+    }),
     ...((input.sshKeys !== undefined || input.useSavedKeys) && { sshKeys: settings.sshKeys }),
     ...((input.userData !== undefined || input.userDataBase64) && { userDataBase64: settings.userDataBase64 }),
     ...(input.networkConfig !== undefined && { networkConfig: settings.networkConfig }),
@@ -178,12 +197,16 @@ const planChange = async (
     warnings.push({ code: 'NO_LOGIN', message: 'The guest will have no SSH key from Quorate after its next start.' });
   warnings.push(...getOneTimeStepWarnings(spec, settings));
   const digests = digestSecrets(input, spec.id, deps.clusterKey());
-  const payload = { change: { ...change, id: randomBytes(8).toString('hex') }, digests };
+  const payload = {
+    change: { ...change, isWindows: spec.profile === 'windows', id: randomBytes(8).toString('hex') },
+    digests,
+  };
   return { payload, secrets: Object.keys(payload), warnings };
 };
 
 /** Returns a warning that says which one-time steps the guest runs after a change. */
-const getOneTimeStepWarnings = ({ name, seed }: VmSpec, { userDataBase64 }: SeedSettings): Warning[] => {
+const getOneTimeStepWarnings = ({ name, seed }: VmSpec, { userDataBase64, isWindows }: SeedSettings): Warning[] => {
+  if (isWindows) return [windowsRerunWarning(name)];
   if (findIgnitionConfig(userDataBase64) !== null) {
     const message =
       'If the guest has already booted, Ignition does not run again. To apply the configuration, create a new VM.';

@@ -30,7 +30,7 @@ import {
 } from '../state/task-handler';
 import { findVm, reserveDiskSpace, supersededError } from '../state/tasks';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
-import { getCustomNetworkWarnings } from './cloud-init';
+import { getSeedNetworkWarnings } from './cloud-init';
 import { getCpuWarnings } from './cpu-warnings';
 import { requireDisk } from './disks';
 import { getDefaultRouteWarnings, planEditedNics, readProxyWarnings } from './edit-nics';
@@ -137,7 +137,7 @@ const planEdit = async (
     isos,
     needsJob: insertsIso || listMissingFirmwareKinds(spec).length > 0 || (ha && !current.ha),
     warnings: [
-      ...(nics === current.nics ? [] : getCustomNetworkWarnings(spec)),
+      ...(nics === current.nics ? [] : getSeedNetworkWarnings(spec)),
       ...getDefaultRouteWarnings(record, nics),
       ...(nics === current.nics ? [] : await readProxyWarnings(deps, spec, signal)),
       ...getDeviceWarnings(current.devices, spec.devices),

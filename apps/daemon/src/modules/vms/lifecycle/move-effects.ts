@@ -18,7 +18,7 @@ import { isScheduleOf, readBackupSchedules } from '../../vm-backups/policies/cov
 import type { PlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
 import { describeSpread } from '../state/spread';
-import { getCustomNetworkWarnings } from './cloud-init';
+import { getSeedNetworkWarnings } from './cloud-init';
 
 /** `spec` is the spec after the move. `nics` is null if the NICs could not be planned. */
 type PlannedMove = {
@@ -92,7 +92,7 @@ const listNetworkNotes = ({ vm, spec, nics }: PlannedMove): string[] => {
         .filter((entry) => !nics[index]?.allowedAddresses?.includes(entry))
         .map((entry) => `NIC ${getSlot(nic, index)} loses the allowed address ${entry}, which is not available to it.`),
     ),
-    ...(hasNewSettings ? getCustomNetworkWarnings(spec) : []).map(({ message }) => message),
+    ...(hasNewSettings ? getSeedNetworkWarnings(spec) : []).map(({ message }) => message),
     ...outdated.map(
       ({ name }) =>
         `The memory in snapshot ${name} has other addresses or another MTU, so a revert restores only the disks and boots the VM.`,

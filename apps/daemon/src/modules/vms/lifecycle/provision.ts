@@ -34,7 +34,7 @@ import { requireNotLost } from '../state/operation';
 import { requireStopped } from '../state/queries';
 import { withSshForward } from '../state/ssh-forward';
 import { findVm, type RequestContext, requireIdle, startTask, type TaskPlan } from '../state/tasks';
-import { getCustomNetworkWarnings, planNewSeed } from './cloud-init';
+import { getSeedNetworkWarnings, planNewSeed } from './cloud-init';
 import { readCopyWarnings } from './copy-warnings';
 import { getCpuWarnings } from './cpu-warnings';
 import { applyDefaultPool } from './default-pool';
@@ -119,9 +119,9 @@ export const planCreate = async (
   const requests = nicSpecs.map(({ forwards = [], ...nic }) => ({ ...nic, forwards }));
   const nics = await cluster.planNics({ name, project, requests, currentNics });
   const { fields, volume } = newVmIdentity(deps, { name, project }, context);
-  const seedPlan = await planNewSeed(deps, { id: fields.id, name, cloudInit, image, nics }, context);
   if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });
   const settings = planNewSettings({ input: request, image: (image ?? iso)?.defaults, nodes });
+  const seedPlan = await planNewSeed(deps, { id: fields.id, name, cloudInit, image, nics, settings }, context);
   const isos = await resolveIsos(deps, { vm: { project }, secondIso: request.secondIso }, signal);
   const { findHaProblem } = deps.pools;
   const storage = await applyDefaultPool(request, { cluster, limits, settings, placement, findHaProblem });
@@ -235,7 +235,7 @@ const planClone = async (
   return {
     records: isLive ? [clone] : [clone, original],
     payload: { from: name, ...(isLive && { liveId: originalSpec.id }) },
-    warnings: [...warnings, ...getCustomNetworkWarnings(spec), ...getOmittedDeviceWarnings(originalSpec.devices, as)],
+    warnings: [...warnings, ...getSeedNetworkWarnings(spec), ...getOmittedDeviceWarnings(originalSpec.devices, as)],
     allocationGuard: cluster.inventory.allocationGuard,
   };
 };
