@@ -9,7 +9,7 @@ import {
 import { type Vm, vmKind } from '@quorate/core/api/vms';
 import { describeDiskState, listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
-import { DiskBusSchema, type VmDisk } from '@quorate/core/vms/vm';
+import { DiskBusSchema, SectorFormatSchema, type VmDisk } from '@quorate/core/vms/vm';
 import { type Command, Option } from 'commander';
 import type { CommandFactory } from '../usage/command-factory';
 import { formatVmDisks } from '../view/vm-disks';
@@ -18,7 +18,10 @@ import { getResource } from './resource-requests';
 import { defineVmChangeCommand, runChange } from './vm-change';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
-type DiskOptions = TaskOptions & { readonly backup?: boolean } & Pick<VmDisk, 'bus' | 'serial'> &
+type DiskOptions = TaskOptions & { readonly backup?: boolean } & Pick<
+    VmDisk,
+    'bus' | 'sectorFormat' | 'wwn' | 'serial'
+  > &
   Partial<Record<'bandwidth' | 'iops' | 'image' | 'pool', string>>;
 
 const DISK_ARGUMENT = ['<disk>', 'slot of the disk, as shown by "quorate vm disk list"'] as const;
@@ -26,6 +29,12 @@ const DISK_ARGUMENT = ['<disk>', 'slot of the disk, as shown by "quorate vm disk
 const withDiskOptions = (command: Command): Command =>
   command
     .addOption(new Option('--bus <bus>', 'bus of the disk').choices(DiskBusSchema.options))
+    .addOption(
+      new Option('--sector-format <format>', 'sector sizes; a change to or from 4kn hides existing partitions').choices(
+        SectorFormatSchema.options,
+      ),
+    )
+    .option('--wwn <hex>', 'World Wide Name of a SCSI or SATA disk, as 16 hexadecimal digits, or "none"')
     .option('--serial <text>', 'serial number that the guest sees: up to 36 characters for SCSI, and otherwise 20')
     .option('--bandwidth <size>', 'limit for the bytes read and written per second, such as 100M, or "none"')
     .option('--iops <n>', 'limit for the read and write operations per second, or "none"')
@@ -37,6 +46,8 @@ const parseLimit = (text: string | undefined, parse: (text: string) => number): 
   if (text === undefined) return undefined;
   return text === 'none' ? null : parse(text);
 };
+
+const parseWwn = ({ wwn }: DiskOptions) => (wwn === 'none' ? null : wwn);
 
 const parseLimits = ({ bandwidth, iops }: DiskOptions) => ({
   bytesPerSecond: parseLimit(bandwidth, (text) => parseSize('--bandwidth', text)),
@@ -80,11 +91,22 @@ const createCommand: CommandFactory = (run) =>
     .option('--pool <pool>', "storage pool for the disk (default: the pool of the VM's first disk)")
     .action(
       run(async (session, options: DiskOptions, [name = '', size]) => {
-        const { image, pool, bus, serial, wait } = options;
+        const { image, pool, bus, sectorFormat, serial, wait } = options;
         const { bytesPerSecond, iops } = parseLimits(options);
         const sizeBytes = size === undefined ? undefined : parseSize('disk size', size);
         const limits = { bytesPerSecond: bytesPerSecond ?? undefined, iops: iops ?? undefined };
-        const request = { name, sizeBytes, image, pool, bus, serial, limits, backup: options.backup };
+        const request = {
+          name,
+          sizeBytes,
+          image,
+          pool,
+          bus,
+          sectorFormat,
+          wwn: parseWwn(options) ?? undefined,
+          serial,
+          limits,
+          backup: options.backup,
+        };
         const input = validateInput(AddVmDiskInputSchema, request, 'vm disk create');
         const oldSlots = listVmDisks(await getResource(session, vmKind, name)).map(({ slot }) => slot);
         await runTask(session, {
@@ -131,15 +153,27 @@ const setCommand: CommandFactory = (run) =>
     .argument(...DISK_ARGUMENT)
     .action(
       run((session, options: DiskOptions, [name = '', slot = '']) => {
-        const changes = { bus: options.bus, serial: options.serial, ...parseLimits(options), backup: options.backup };
+        const changes = {
+          bus: options.bus,
+          sectorFormat: options.sectorFormat,
+          wwn: parseWwn(options),
+          serial: options.serial,
+          ...parseLimits(options),
+          backup: options.backup,
+        };
         if (Object.values(changes).every((value) => value === undefined))
           throw new AppError('INVALID_INPUT', {
             message: 'no changes were specified',
-            hint: 'Specify --bandwidth, --iops, --backup, --no-backup, --bus or --serial.',
+            hint: 'Specify --bandwidth, --iops, --backup, --no-backup, --bus, --sector-format, --wwn or --serial.',
           });
         const request = { name, disk: parseWholeNumber('disk', slot), ...changes };
         const input = validateInput(EditVmDiskInputSchema, request, 'vm disk set');
-        const note = [options.bus && 'bus', options.serial && 'serial number']
+        const note = [
+          options.bus && 'bus',
+          options.sectorFormat && 'sector format',
+          options.wwn && 'WWN',
+          options.serial && 'serial number',
+        ]
           .map((field) => (field ? ` The new ${field} applies at the next start.` : ''))
           .join('');
         return runChange(session, {

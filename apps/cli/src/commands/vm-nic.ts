@@ -18,6 +18,7 @@ import { defineVmChangeCommand, runChange } from './vm-change';
 import { type TaskOptions, VM_ARGUMENT } from './vm-task';
 
 type NicOptions = Partial<Readonly<Record<'address' | 'mac' | 'model' | 'vlan' | 'rate' | 'defaultRoute', string>>> & {
+  readonly link?: string;
   readonly trunks?: string;
   readonly forward?: readonly string[];
   readonly allowAddress?: readonly string[];
@@ -30,6 +31,7 @@ const SLOT_ARGUMENT = ['<slot>', 'slot of the NIC, as shown by "quorate vm nic l
 const INLINE_OPTIONS = [
   'mac',
   'model',
+  'link',
   'default-route',
   'vlan',
   'trunks',
@@ -45,7 +47,7 @@ const COLUMNS: readonly Column<Vm['status']['nics'][number]>[] = [
   { title: 'ADDRESSES', cell: (nic) => listNicAddresses(nic).join(' ') || '-' },
   { title: 'ALLOWED ADDRESSES', cell: ({ allowedAddresses }) => allowedAddresses?.join(' ') ?? '-' },
   { title: 'MAC', cell: ({ mac }) => mac },
-  { title: 'MODEL', cell: ({ model }) => model },
+  { title: 'MODEL', cell: ({ model, linkDown }) => (linkDown ? `${model} (link down)` : model) },
   { title: 'DEFAULT ROUTE', cell: ({ hasDefaultRoute }) => (hasDefaultRoute ? 'yes' : '-') },
   { title: 'VLAN', cell: ({ vlan }) => String(vlan ?? '-') },
   { title: 'TRUNKS', cell: ({ trunks }) => trunks ?? '-' },
@@ -83,6 +85,12 @@ const parseSwitch = (option: string, text: string | undefined): boolean | undefi
   throw new AppError('INVALID_INPUT', { message: `${option} must be "on" or "off"` });
 };
 
+const parseLinkDown = (text: string | undefined): boolean | undefined => {
+  if (text === undefined) return undefined;
+  if (text === 'up' || text === 'down') return text === 'down';
+  throw new AppError('INVALID_INPUT', { message: '--link must be "up" or "down"' });
+};
+
 const parseAllowedAddress = (text: string): string => {
   if (AllowedAddressesSchema.element.safeParse(text).success) return text;
   throw new AppError('INVALID_INPUT', {
@@ -96,6 +104,7 @@ const parseNicOptions = ({
   address,
   mac,
   model,
+  link,
   vlan,
   trunks,
   rate,
@@ -108,6 +117,7 @@ const parseNicOptions = ({
   address,
   ...(mac !== undefined && { mac }),
   model: model as NicRequest['model'],
+  linkDown: parseLinkDown(link),
   defaultRoute: parseSwitch('--default-route', defaultRoute),
   vlan: parseNumberOrNone('--vlan', vlan),
   trunks: trunks === 'none' ? null : trunks,
@@ -128,7 +138,7 @@ export const parseNetworkOption = (text: string): Omit<NicRequest, 'forwards'> =
   if (invalid !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `invalid option ${JSON.stringify(invalid.join('='))} in --network`,
-      hint: 'The options are mac=ADDRESS, model=MODEL, default-route=on, vlan=ID, trunks=ID or FIRST-LAST (repeat for each), rate=MBITS, allow-address=ADDRESS, security-groups=on and anti-spoofing=on, for example --network office,vlan=20.',
+      hint: 'The options are mac=ADDRESS, model=MODEL, link=down, default-route=on, vlan=ID, trunks=ID or FIRST-LAST (repeat for each), rate=MBITS, allow-address=ADDRESS, security-groups=on and anti-spoofing=on, for example --network office,vlan=20.',
     });
   const { 'security-groups': securityGroups, 'anti-spoofing': antiSpoofing, ...others } = Object.fromEntries(options);
   const listValues = (name: string) => options.flatMap(([key, value = '']) => (key === name ? value : []));
@@ -150,6 +160,7 @@ const withNicOptions = (command: Command): Command =>
   command
     .option('--address <address>', 'fixed IP address, in a network whose addresses Quorate assigns')
     .addOption(new Option('--model <model>', 'device model').choices(NicModelSchema.options))
+    .option('--link <up|down>', "plug in or unplug the NIC's virtual cable")
     .option('--default-route <on|off>', "use this NIC for the guest's default route, or never use it")
     .option('--vlan <id>', 'VLAN tag on a VLAN-aware bridge, or "none"')
     .option('--trunks <ranges>', 'VLANs that the guest uses with their tags, such as 10,100-199, or "none"')

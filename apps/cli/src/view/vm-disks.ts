@@ -3,6 +3,7 @@
 import type { Vm } from '@quorate/core/api/vms';
 import { describeVmDevices } from '@quorate/core/descriptions/devices';
 import {
+  describeDiskHardware,
   describeDiskLimits,
   describeDiskState,
   type ListedDisk,
@@ -17,7 +18,7 @@ export const formatVmDisks = (vm: Vm, display: DisplayOptions): string =>
       { title: 'DISK', cell: ({ slot }) => String(slot) },
       { title: 'SIZE', cell: ({ sizeBytes }) => formatBytes(sizeBytes) },
       { title: 'POOL', cell: ({ pool }) => pool },
-      { title: 'BUS', cell: ({ bus }) => bus ?? 'virtio' },
+      { title: 'BUS', cell: (disk) => [disk.bus, describeDiskHardware(disk)].filter(Boolean).join(', ') },
       { title: 'SERIAL', cell: ({ serial }) => serial ?? '-' },
       { title: 'LIMITS', cell: (disk) => describeDiskLimits(disk) ?? '-' },
       { title: 'STATE', cell: describeDiskState },
@@ -31,6 +32,7 @@ const formatDiskLine = (disk: ListedDisk): string =>
     formatBytes(disk.sizeBytes),
     `${disk.pool}/${disk.volume}`,
     disk.image && `from image ${disk.image}`,
+    describeDiskHardware(disk),
     describeDiskLimits(disk),
     (disk.isPending || !disk.isAttached || disk.backup === false) && describeDiskState(disk),
   ]

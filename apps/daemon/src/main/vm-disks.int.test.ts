@@ -36,7 +36,7 @@ const MIB = 2 ** 20;
 const NODE = { enabled: true, accel: 'tcg' };
 const WEB = { name: 'web' };
 const VM = { memory: '16MiB', node: 'r0', nics: [], smbiosUuid: '0f8fad5b-d9cb-469f-a165-70867728950e' };
-const SCSI = { bus: 'scsi', serial: 'drive-scsi3' };
+const SCSI = { bus: 'scsi', sectorFormat: '4kn', wwn: '5000c500a1b2c3d5', serial: 'drive-scsi3' };
 const controller = new AbortController();
 const closer = createCloser();
 let replica: LocalReplica;
@@ -138,6 +138,7 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
     await expectJobSucceeds('vms.migrate', { ...WEB });
     expect(await getStatus()).toMatchObject({ node: 'h1', state: 'running', isRestartNeeded: false });
     await expectNode('disk3', { iops: 500 });
+    expect(await qmp('qom-get', { path: 'scsi-disk3', property: 'logical_block_size' })).toBe(4_096);
     await expectNode('iso1');
     expect(await qmp('query-uuid')).toEqual({ UUID: VM.smbiosUuid });
     for (const slot of [1, 2, 3]) await expectPattern(slot);

@@ -7,7 +7,9 @@ import {
   DiskSerialSchema,
   FullNameSchema,
   MAX_DISKS,
+  SectorFormatSchema,
   VmIdSchema,
+  WwnSchema,
 } from '../vms/vm';
 
 const MIB = 2 ** 20;
@@ -27,6 +29,8 @@ export const VmDiskInfoSchema = z.object({
   sizeBytes: z.number().int(),
   image: z.string().nullable(),
   bus: DiskBusSchema,
+  sectorFormat: SectorFormatSchema.optional(),
+  wwn: z.string().optional(),
   /** The serial number that the guest sees. */
   serial: z.string().optional(),
   limits: DiskLimitsSchema.optional(),
@@ -46,6 +50,10 @@ export const DiskRequestSchema = z.strictObject({
   image: z.string().min(1).max(100).optional().describe('Image to create the disk from. Default: an empty disk.'),
   pool: ComputeNameSchema.optional().describe("Storage pool for the disk. Default: the pool of the VM's first disk."),
   bus: Bus.describe("Bus of the disk. Default: the bus of the VM's profile. A SATA disk cannot be hot-plugged."),
+  sectorFormat: SectorFormatSchema.optional().describe(
+    'Logical and physical sector size: `512n` is 512 and 512 bytes, `512e` is 512 and 4096, and `4kn` is 4096 and 4096. SATA does not support `4kn`. Default: `512n`.',
+  ),
+  wwn: WwnSchema.optional().describe('World Wide Name of a SCSI or SATA disk. Default: none.'),
   serial: DiskSerialSchema.optional().describe(
     'Serial number that the guest sees: up to 36 characters for SCSI, and 20 for other buses. Default: `quorate-disk` and the slot.',
   ),
@@ -85,6 +93,10 @@ export type VmDiskInput = z.output<typeof VmDiskInputSchema>;
 
 export const EditVmDiskInputSchema = VmDiskInputSchema.extend({
   bus: Bus.describe('Bus of the disk. The change takes effect at the next start.'),
+  sectorFormat: SectorFormatSchema.optional().describe(
+    'Sector sizes of the disk. The change takes effect at the next start. With another logical size, the guest does not find its partitions.',
+  ),
+  wwn: WwnSchema.nullish().describe('World Wide Name, or null for none. The change takes effect at the next start.'),
   serial: DiskSerialSchema.optional().describe('Serial number of the disk. The change takes effect at the next start.'),
   bytesPerSecond: DiskLimitsSchema.shape.bytesPerSecond
     .nullable()

@@ -47,6 +47,7 @@ export const NicRequestSchema = z.strictObject({
     .optional()
     .describe('MAC address. In an edit, it also identifies an existing NIC. Default: a random address.'),
   model: NicModelSchema.optional().describe('Device model. Default: `virtio`, or `e1000e` for emulated devices.'),
+  linkDown: z.boolean().optional().describe('Disconnect the NIC, as if its cable were unplugged. Default: false.'),
   defaultRoute: z
     .boolean()
     .optional()
@@ -81,7 +82,7 @@ const DiskSchema = z.strictObject({
     .optional()
     .describe('Identifies the disk. Slot 0 is the system disk. Default: the position in the list.'),
   size: sizeSchema(DiskBytesSchema).optional().describe('Disk size, such as `20GiB`. A disk cannot be shrunk.'),
-  ...DiskRequestSchema.pick({ image: true, pool: true, bus: true, serial: true }).shape,
+  ...DiskRequestSchema.pick({ image: true, pool: true, bus: true, sectorFormat: true, wwn: true, serial: true }).shape,
   limits: DiskLimitsSchema.extend({ bytesPerSecond: sizeSchema(DiskLimitsSchema.shape.bytesPerSecond).optional() })
     .strict()
     .optional()

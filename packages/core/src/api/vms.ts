@@ -84,6 +84,7 @@ const VM_STATUS = {
       forwards: z.array(ForwardSchema),
       slot: z.number().int(),
       model: NicModelSchema,
+      linkDown: z.boolean().optional(),
       /** True for the NIC that Quorate gives the default route. The guest can configure other routes. */
       hasDefaultRoute: z.boolean().optional(),
       /** Present for a virtio NIC of a running VM. */

@@ -2,7 +2,7 @@
 import type { VmDiskInfo } from '../api/vm-disks';
 import type { Vm } from '../api/vms';
 import { formatBytes } from '../text/format';
-import { DISK_BUSES } from '../vms/vm-disks';
+import { DISK_BUSES, SECTOR_FORMATS } from '../vms/vm-disks';
 
 export type ListedDisk = VmDiskInfo & { readonly isAttached: boolean };
 
@@ -21,6 +21,10 @@ const describeAttachment = ({ isAttached, isPending, bus }: ListedDisk): string 
   if (isAttached) return 'attach pending (applies at the next start)';
   return `detach pending (${DISK_BUSES[bus].canHotPlug ? 'waiting for the guest' : 'applies at the next start'})`;
 };
+
+/** Describes the sector format and the WWN, such as "4096-byte sectors". Returns null if the disk has neither. */
+export const describeDiskHardware = ({ sectorFormat, wwn }: Pick<VmDiskInfo, 'sectorFormat' | 'wwn'>): string | null =>
+  [sectorFormat && SECTOR_FORMATS[sectorFormat].label, wwn && `WWN ${wwn}`].filter(Boolean).join(', ') || null;
 
 /** Describes a disk's limits, such as "50 MiB/s, 500 IOPS". Returns null if the disk has none. */
 export const describeDiskLimits = ({ limits: { bytesPerSecond, iops } = {} }: VmDiskInfo): string | null => {

@@ -8,6 +8,7 @@ import { getVmSettings, type SomeVmSettings } from '../vms/vm-settings';
 /** An option that is undefined keeps the NIC's current value, and null removes it. */
 export type NicOptionsRequest = {
   readonly model?: VmNic['model'] | undefined;
+  readonly linkDown?: boolean | undefined;
   readonly defaultRoute?: boolean | undefined;
   readonly vlan?: number | null | undefined;
   readonly trunks?: string | null | undefined;
@@ -89,6 +90,7 @@ export const planNicOptions = (
 ): Pick<
   VmNic,
   | 'model'
+  | 'linkDown'
   | 'defaultRoute'
   | 'vlan'
   | 'trunks'
@@ -99,6 +101,7 @@ export const planNicOptions = (
 > => {
   const {
     model = existing?.model,
+    linkDown = existing?.linkDown,
     defaultRoute = existing?.defaultRoute,
     vlan = existing?.network.name === network.name ? existing.vlan : undefined,
     trunks = existing?.network.name === network.name ? existing.trunks : undefined,
@@ -126,6 +129,7 @@ export const planNicOptions = (
   validateAllowedAddresses(allowedAddresses, network);
   return {
     ...(model && { model }),
+    ...(linkDown && { linkDown }),
     ...(defaultRoute !== undefined && { defaultRoute }),
     ...(vlan && network.vlan === undefined && { vlan }),
     ...(trunks && { trunks }),
@@ -154,6 +158,7 @@ export const toClonedNicRequest = (nic: VmNic, index: number) => {
     forwards: [],
     slot: getSlot(nic, index),
     model,
+    linkDown: nic.linkDown,
     defaultRoute: nic.defaultRoute,
     vlan,
     trunks: nic.trunks,

@@ -38,13 +38,14 @@ export const getGuestMtu = (network: Pick<NetworkConfig, 'mtu' | 'type'>): numbe
 
 /** Returns the addresses, the slot, the model and the MTU of each NIC, which a running guest holds in its memory. */
 export const getGuestNics = (nics: readonly VmNic[]): SnapshotMemory['nics'] =>
-  nics.map(({ mac, address, slot, model, network }, index) => {
+  nics.map(({ mac, address, slot, model, linkDown, network }, index) => {
     const mtu = getGuestMtu(network);
     return {
       mac,
       address,
       ...(getSlot({ slot }, index) !== index && { slot }),
       ...(model && { model }),
+      ...(linkDown && { linkDown }),
       ...(mtu && { mtu }),
     };
   });

@@ -6,7 +6,7 @@
 
 import * as z from 'zod';
 import { nodeCall } from '../nodes/link';
-import { MAX_DISKS, SlottedDiskSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from '../vms/vm';
+import { GuestDiskSchema, MAX_DISKS, SlottedDiskSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from '../vms/vm';
 import { VM_SETTING_FIELDS } from '../vms/vm-settings';
 import { PackIdsSchema, RepositoryAccessSchema, ResticIdSchema } from './repository-calls';
 
@@ -153,7 +153,7 @@ export const backupCalls = {
       /** The call throws `QUOTA_EXCEEDED` if the guest's writes take more space than this. */
       maxBytes: z.number().int().min(0).optional(),
       files: BackupFilesSchema,
-      disks: z.array(SlottedDiskSchema.pick({ slot: true, bus: true, serial: true })).max(MAX_DISKS),
+      disks: z.array(GuestDiskSchema).max(MAX_DISKS),
     }),
     z.object({
       outcome: VerificationOutcomeSchema,

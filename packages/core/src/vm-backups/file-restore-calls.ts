@@ -4,7 +4,7 @@
  */
 import * as z from 'zod';
 import { nodeCall, nodeStream } from '../nodes/link';
-import { MAX_DISKS } from '../vms/vm';
+import { MAX_DISKS, SectorFormatSchema } from '../vms/vm';
 import { BackupFileSchema } from './backup-calls';
 import { GuestListingSchema, GuestPageSchema, GuestPathSchema } from './guest-files';
 import { RepositoryAccessSchema, ResticIdSchema } from './repository-calls';
@@ -26,7 +26,7 @@ export const fileRestoreCalls = {
       repository: RepositoryAccessSchema,
       snapshotId: ResticIdSchema,
       treeId: ResticIdSchema.optional(),
-      disks: z.array(BackupFileSchema).max(MAX_DISKS),
+      disks: z.array(BackupFileSchema.extend({ sectorFormat: SectorFormatSchema.optional() })).max(MAX_DISKS),
     }),
   ),
   list: nodeCall('backup.files.list', GuestPageSchema.extend({ session }), GuestListingSchema),

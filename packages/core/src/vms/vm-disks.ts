@@ -17,6 +17,13 @@ export const DISK_BUSES = {
   sata: { label: 'SATA', canHotPlug: false, maxSerialLength: 20 },
 } as const satisfies Record<DiskBus, unknown>;
 
+/** The logical and the physical sector size of each format. QEMU has no SATA disk with the format `4kn`. */
+export const SECTOR_FORMATS = {
+  '512n': { label: '512-byte sectors', logicalBytes: 512, physicalBytes: 512 },
+  '512e': { label: '512-byte sectors, 4096 physical', logicalBytes: 512, physicalBytes: 4_096 },
+  '4kn': { label: '4096-byte sectors', logicalBytes: 4_096, physicalBytes: 4_096 },
+} as const satisfies Record<NonNullable<VmDisk['sectorFormat']>, unknown>;
+
 /** The disk in this slot holds the memory of snapshots, so it cannot be detached. */
 export const FIRST_DISK_SLOT = 0;
 
@@ -69,8 +76,8 @@ export const withChangedDisk = (spec: VmSpec, slot: number, changes: Partial<Omi
 export const getSnapshotSlots = ({ disks }: Pick<VmSnapshot, 'disks'>): number[] => disks.map(({ slot }) => slot);
 
 /**
- * Returns the spec after a revert: the snapshot's disks are attached with the buses and serial numbers that they
- * had, and all other disks are unused.
+ * Returns the spec after a revert: the snapshot's disks are attached with the layout that they had (see
+ * `getDiskLayout`), and all other disks are unused.
  */
 export const withSnapshotDisks = (spec: VmSpec, snapshot: Pick<VmSnapshot, 'disks'>): VmSpec => {
   const disks = getAllDisks(spec).map((disk) => {
@@ -79,6 +86,8 @@ export const withSnapshotDisks = (spec: VmSpec, snapshot: Pick<VmSnapshot, 'disk
     return {
       ...disk,
       ...(saved.bus !== getDiskBus(spec, disk) && { bus: saved.bus }),
+      ...(saved.sectorFormat !== disk.sectorFormat && { sectorFormat: saved.sectorFormat }),
+      ...(saved.wwn !== disk.wwn && { wwn: saved.wwn }),
       ...(saved.serial !== disk.serial && { serial: saved.serial }),
     };
   });
@@ -105,10 +114,12 @@ export const getDiskBus = (vm: SomeVmSettings, { bus }: Pick<VmDisk, 'bus'>): Di
 export const getDiskSerial = ({ serial, slot }: Pick<SlottedDisk, 'serial' | 'slot'>): string =>
   serial ?? `quorate-disk${slot}`;
 
-/** Returns the slot, bus and serial number of each attached disk. A running guest and its memory depend on them. */
+/** Returns how the guest sees each attached disk. A running guest and its memory depend on these fields. */
 export const getDiskLayout = (spec: VmSpec): VmSnapshot['disks'] =>
   getAttachedDisks(spec).map((disk) => ({
     slot: disk.slot,
     bus: getDiskBus(spec, disk),
+    ...(disk.sectorFormat && disk.sectorFormat !== '512n' && { sectorFormat: disk.sectorFormat }),
+    ...(disk.wwn !== undefined && { wwn: disk.wwn }),
     ...(disk.serial !== undefined && { serial: disk.serial }),
   }));

@@ -41,7 +41,7 @@ export const VM_SETTINGS = {
     fallback: 'linux',
     label: 'Profile',
     description:
-      'The set of virtual devices. `linux` uses virtio. `emulated` uses SATA and e1000e, which need no extra drivers. `windows` adds Hyper-V enlightenments and a local-time clock to those.',
+      'The set of virtual devices. `linux` uses virtio. `emulated` uses SATA and e1000e, which need no extra drivers. `windows` adds Hyper-V enlightenments to those.',
     defaultText: 'from the image, or `linux`',
     needsRestart: true,
   }),
@@ -112,6 +112,15 @@ export const VM_SETTINGS = {
     label: 'SMBIOS UUID',
     description:
       "The system UUID that the guest sees, or `auto` for the VM's ID. A clone and a restored copy get `auto`.",
+    defaultText: '`auto`',
+    needsRestart: true,
+  }),
+  clock: defineSetting({
+    schema: z.enum(['auto', 'utc', 'local']),
+    fallback: 'auto',
+    label: 'Clock',
+    description:
+      "The time of the hardware clock. `local` uses the host's time zone. `auto` is `local` for the profile `windows`, and otherwise `utc`.",
     defaultText: '`auto`',
     needsRestart: true,
   }),
@@ -233,6 +242,13 @@ export const getDiskBootOrder = (vm: SomeVmSettings): VmSettings['bootOrder'] =>
 /** Returns the system UUID that the guest of a VM sees. */
 export const getSmbiosUuid = ({ id, smbiosUuid = 'auto' }: SomeVmSettings & { readonly id: string }): string =>
   smbiosUuid === 'auto' ? id : smbiosUuid;
+
+/** Returns the time that the hardware clock of a VM shows. */
+export const getClock = (vm: SomeVmSettings): 'utc' | 'local' => {
+  const { clock, profile } = getVmSettings(vm);
+  if (clock !== 'auto') return clock;
+  return profile === 'windows' ? 'local' : 'utc';
+};
 
 /** Returns true if a process that was started with `before` must be restarted for `after` to take effect. */
 export const haveBootSettingsChanged = (before: SomeVmSettings, after: SomeVmSettings): boolean => {

@@ -59,6 +59,10 @@ export const DiskBusSchema = z.enum(['virtio', 'scsi', 'sata']);
 export const DiskSerialSchema = z
   .string()
   .regex(/^[\w.+ -]{1,36}$/, 'must be 1 to 36 letters, digits, spaces, "_", ".", "+" or "-"');
+/** The sector sizes of a disk (see `SECTOR_FORMATS`). */
+export const SectorFormatSchema = z.enum(['512n', '512e', '4kn']);
+/** The World Wide Name of a SCSI or SATA disk. */
+export const WwnSchema = z.string().regex(/^[0-9a-f]{16}$/, 'must be 16 lowercase hexadecimal digits, without "0x"');
 export const NicModelSchema = z.enum(['virtio', 'e1000e', 'e1000', 'vmxnet3']);
 
 /** Limits for the reads and writes of a disk together. The minimums keep a guest from timing out on every request. */
@@ -82,6 +86,9 @@ export const VmDiskSchema = z.object({
   slot: z.number().int().min(0).lt(MAX_DISKS).optional(),
   /** Default: that of the VM's profile. */
   bus: DiskBusSchema.optional(),
+  /** Default: `512n`. */
+  sectorFormat: SectorFormatSchema.optional(),
+  wwn: WwnSchema.optional(),
   /** The serial number that the guest sees. Default: from the slot. */
   serial: DiskSerialSchema.optional(),
   limits: DiskLimitsSchema.optional(),
@@ -90,6 +97,14 @@ export const VmDiskSchema = z.object({
 });
 export type VmDisk = z.infer<typeof VmDiskSchema>;
 export const SlottedDiskSchema = VmDiskSchema.required({ slot: true });
+/** The fields of a disk that its guest depends on. */
+export const GuestDiskSchema = SlottedDiskSchema.pick({
+  slot: true,
+  bus: true,
+  sectorFormat: true,
+  wwn: true,
+  serial: true,
+});
 
 /** An ISO image in a CD drive. `volume` is the copy of the image in the VM's pool. */
 export const VmIsoSchema = z.object({ image: BoundedTextSchema, volume: VolumeSchema });
@@ -145,6 +160,8 @@ export const VmNicSchema = z.object({
   slot: z.number().int().min(0).lt(MAX_NICS).optional(),
   /** Default: that of the VM's profile. */
   model: NicModelSchema.optional(),
+  /** The guest sees the NIC as if its cable were unplugged. */
+  linkDown: z.literal(true).optional(),
   /** Read it with `getVlan`, because the network can also have a VLAN. */
   vlan: VlanSchema.optional(),
   /** The VLANs that the guest sends and receives with their tags. Untagged frames belong to `vlan`. */
@@ -184,7 +201,9 @@ const SnapshotMemorySchema = z.object({
   /** The NICs that the guest has configured. `mtu` is absent for Ethernet's default. */
   nics: z
     .array(
-      VmNicSchema.pick({ mac: true, address: true, slot: true, model: true }).extend({ mtu: MtuSchema.optional() }),
+      VmNicSchema.pick({ mac: true, address: true, slot: true, model: true, linkDown: true }).extend({
+        mtu: MtuSchema.optional(),
+      }),
     )
     .max(MAX_NICS),
   /** The NIC through which the guest has its default route, or null for none. Default: as in the VM's spec. */
@@ -202,7 +221,7 @@ export const VmSnapshotSchema = z.object({
   /** Whether the guest's file systems were frozen. Present only for a snapshot without the memory of a running VM. */
   wasFrozen: z.boolean().optional(),
   /** The disks that contain the snapshot. */
-  disks: z.array(SlottedDiskSchema.pick({ slot: true, serial: true }).extend({ bus: DiskBusSchema })).max(MAX_DISKS),
+  disks: z.array(GuestDiskSchema.extend({ bus: DiskBusSchema })).max(MAX_DISKS),
 });
 export type VmSnapshot = z.infer<typeof VmSnapshotSchema>;
 

@@ -7,13 +7,14 @@ import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import type { VmSpec } from '@quorate/core/vms/vm';
+import type { VmDisk, VmSpec } from '@quorate/core/vms/vm';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { createLatch, raceAbort } from '@quorate/kit/abort';
 import { FILES } from '../arguments';
 import { bootTestRunName } from '../boot-test';
 import type { createDiskTool } from '../disk-tool';
 import { describeExit } from '../exit-report';
+import { buildSectorProperties } from '../hardware/devices';
 import { selectEmulator } from '../hardware/emulators';
 import { deviceOption, jsonOption, type Properties } from '../hardware/options';
 import type { Launcher } from '../launcher';
@@ -23,7 +24,7 @@ import { listenSocket } from '../sockets';
 import { connectGuestfsd, type Guestfsd } from './daemon-client';
 
 /** `source` is a QEMU block node, which is only read. */
-type ApplianceDisk = { readonly source: Properties; readonly sizeBytes: number };
+type ApplianceDisk = { readonly source: Properties; readonly sizeBytes: number } & Pick<VmDisk, 'sectorFormat'>;
 type ApplianceOptions = {
   readonly qemu: Qemu;
   readonly launcher: Launcher;
@@ -161,7 +162,16 @@ const createOverlays = async ({ tool, imageDir, dir, disks }: ApplianceOptions, 
   for (const [index, disk] of disks.entries()) {
     const drive = `overlay${index}`;
     args.push(...(await createOverlay(drive, disk, maxBytes)));
-    args.push(...deviceOption({ driver: 'scsi-hd', drive, 'scsi-id': index, lun: 0, ...reportErrors }));
+    args.push(
+      ...deviceOption({
+        driver: 'scsi-hd',
+        drive,
+        'scsi-id': index,
+        lun: 0,
+        ...buildSectorProperties(disk),
+        ...reportErrors,
+      }),
+    );
   }
   return args;
 };

@@ -7,8 +7,8 @@
 import { getNicModel } from '@quorate/core/networks/nic-options';
 import { getGuestMtu } from '@quorate/core/networks/overlay';
 import { backupDiskFile } from '@quorate/core/vm-backups/backup-calls';
-import { MAX_DISKS, MAX_NICS, type VmNic, type VmSpec, type Volume } from '@quorate/core/vms/vm';
-import { getDiskBus, getDiskSerial, type SlottedDisk } from '@quorate/core/vms/vm-disks';
+import { MAX_DISKS, MAX_NICS, type VmDisk, type VmNic, type VmSpec, type Volume } from '@quorate/core/vms/vm';
+import { getDiskBus, getDiskSerial, SECTOR_FORMATS, type SlottedDisk } from '@quorate/core/vms/vm-disks';
 import { getVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/core/vms/vm-settings';
 import { diskNode, FILES, restoreSourceNode } from '../arguments';
 import { getBlockDriver } from '../block-drivers/volumes';
@@ -113,6 +113,17 @@ const buildSataControllers = (slots: readonly number[]): Properties[] =>
       addr: (FIRST_SATA_CONTROLLER_ADDRESS + index).toString(16),
     }));
 
+/** Returns the properties that give a disk device its sector sizes. */
+export const buildSectorProperties = ({ sectorFormat }: Pick<VmDisk, 'sectorFormat'>): Properties => {
+  if (sectorFormat === undefined) return {};
+  const { logicalBytes, physicalBytes } = SECTOR_FORMATS[sectorFormat];
+  return { logical_block_size: logicalBytes, physical_block_size: physicalBytes };
+};
+
+/** QEMU takes a WWN only as a 64-bit JSON number, which a JavaScript number would round. */
+const toJsonInteger = (hex: string): unknown =>
+  (JSON as JSON & { rawJSON: (text: string) => unknown }).rawJSON(BigInt(`0x${hex}`).toString());
+
 /**
  * Returns the devices of a disk whose block node is `diskNode(slot)`, in the order in which QEMU must add them. The
  * first has the ID `diskDeviceId(slot)`, and removing it removes the disk.
@@ -125,7 +136,8 @@ export const buildDiskDevices = (vm: SomeVmSettings, disk: DiskDevice): Properti
   const id = diskDeviceId(slot);
   const serial = getDiskSerial(disk);
   const bootindex = getBootIndex(vm, `disk${slot}`, slot) ?? getBootIndex(vm, 'disk', slot);
-  const drive = { drive: diskNode(slot), serial, bootindex, ...PAUSE_ON_DISK_ERROR };
+  const drive = { drive: diskNode(slot), serial, bootindex, ...buildSectorProperties(disk), ...PAUSE_ON_DISK_ERROR };
+  const wwn = disk.wwn !== undefined && { wwn: toJsonInteger(disk.wwn) };
   const inRootPort = { bus: `disk-port${slot}`, addr: '0', id, iothread: disk.hasIoThread ? IO_THREAD_ID : undefined };
   const controller = getSataController(slot);
   const sataBus = `${controller < 0 ? 'ide' : `sata${controller}`}.${getSataPort(slot)}`;
@@ -134,9 +146,18 @@ export const buildDiskDevices = (vm: SomeVmSettings, disk: DiskDevice): Properti
     scsi: [
       { driver: 'virtio-scsi-pci', ...inRootPort },
       // Linux names the disk in /dev/disk/by-id after `device_id`, whose default has at most 20 characters.
-      { driver: 'scsi-hd', bus: `${id}.0`, 'scsi-id': 0, lun: 0, id: scsiDiskId(slot), device_id: serial, ...drive },
+      {
+        driver: 'scsi-hd',
+        bus: `${id}.0`,
+        'scsi-id': 0,
+        lun: 0,
+        id: scsiDiskId(slot),
+        device_id: serial,
+        ...drive,
+        ...wwn,
+      },
     ],
-    sata: [{ driver: 'ide-hd', bus: sataBus, id, ...drive }],
+    sata: [{ driver: 'ide-hd', bus: sataBus, id, ...drive, ...wwn }],
   }[getDiskBus(vm, disk)];
 };
 

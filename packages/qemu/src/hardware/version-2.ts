@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import type { VmSpec } from '@quorate/core/vms/vm';
-import { getVmSettings } from '@quorate/core/vms/vm-settings';
+import { getClock, getVmSettings } from '@quorate/core/vms/vm-settings';
 import { FILES } from '../arguments';
 import { buildCpuOption } from './cpu';
 import { buildRootPorts } from './devices';
@@ -42,18 +42,26 @@ export const buildVersion2 = (input: HardwareInput): string[] => {
   ];
 };
 
+/** Windows counts the clock's interrupts, so QEMU must deliver those that the guest has missed. */
+const buildClock = (spec: VmSpec): string[] => {
+  const isWindows = getVmSettings(spec).profile === 'windows';
+  const options = [getClock(spec) === 'local' && 'base=localtime', isWindows && 'driftfix=slew'].filter(Boolean);
+  return options.length === 0 ? [] : ['-rtc', options.join()];
+};
+
 const buildPcBoard = ({ spec, machineType }: HardwareInput): string[] => [
   ...['-machine', `${machineType ?? 'q35'},dump-guest-core=off`],
   // A guest that suspends itself would keep its memory allocated and look like an outage.
   ...['-global', 'ICH9-LPC.disable_s3=1', '-global', 'ICH9-LPC.disable_s4=1'],
-  ...(getVmSettings(spec).profile === 'windows' ? ['-rtc', 'base=localtime,driftfix=slew'] : []),
+  ...buildClock(spec),
   ...onRootBus('1', { driver: 'VGA' }),
   ...deviceOption({ driver: 'pvpanic' }),
   ...deviceOption({ driver: 'vmgenid', guid: getGenerationId(spec) }),
 ];
 
-const buildArmBoard = ({ accel, machineType }: HardwareInput): string[] => [
+const buildArmBoard = ({ spec, accel, machineType }: HardwareInput): string[] => [
   ...['-machine', `${machineType ?? 'virt'},gic-version=${accel === 'kvm' ? 'host' : '3'},dump-guest-core=off`],
+  ...buildClock(spec),
   ...onRootBus('1', { driver: 'virtio-gpu-pci' }),
   ...onRootBus('7', { driver: 'pvpanic-pci' }),
   ...onRootBus('8', { driver: 'virtio-scsi-pci', id: 'scsi' }),

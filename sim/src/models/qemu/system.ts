@@ -17,7 +17,7 @@ const FLAGS = ['-S', '-nodefaults', '-no-user-config'];
 const MODELED_OPTIONS = '-name -uuid -pidfile -qmp -chardev -blockdev -device -incoming'.split(' ');
 /** The options that change nothing that a simulation could observe. */
 const IGNORED_OPTIONS =
-  '-m -smp -cpu -accel -machine -global -boot -action -display -vnc -serial -netdev -sandbox -runas'.split(' ');
+  '-m -smp -cpu -accel -machine -global -rtc -boot -action -display -vnc -serial -netdev -sandbox -runas'.split(' ');
 
 /** Returns a function that lists the values of an option. */
 const parseOptions = ({ argv }: Process): ((name: string) => string[]) => {

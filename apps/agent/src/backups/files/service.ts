@@ -75,8 +75,9 @@ const runSession = async (deps: Deps, { input, imageDir, runRoot, use }: Session
   try {
     const served = { ...input, files: input.disks, socketPath: join(dir, NBD_SOCKET), onReadError };
     const server = await serveBackup(deps, served, signal);
-    const disks = input.disks.map(({ name, sizeBytes }) => ({
+    const disks = input.disks.map(({ name, sizeBytes, sectorFormat }) => ({
       sizeBytes,
+      sectorFormat,
       source: { driver: 'nbd', server: { type: 'unix', path: NBD_SOCKET }, export: name },
     }));
     const diskNames = input.disks.map(({ name }) => name.replace(/\.raw$/, ''));

@@ -116,6 +116,30 @@ describe.skipIf(installedQemu === null)('disks and CDs of a running VM', () => {
     expect(await qmp('query-uuid')).toEqual({ UUID: smbiosUuid });
   });
 
+  it('gives disks their sector sizes and their exact WWNs, and the VM its clock', async () => {
+    const { node, vm, qmp, apply, createDisk } = await boot();
+    const disks = [
+      { ...createDisk(1), bus: 'virtio', sectorFormat: '4kn' },
+      { ...createDisk(2), bus: 'scsi', sectorFormat: '4kn', wwn: 'f000c500a1b2c3d5' },
+      { ...createDisk(3), bus: 'sata', sectorFormat: '512e', wwn: '5000c500a1b2c3d7' },
+    ] as const;
+    const spec = withSlots(vm.spec, [...disks], [0, 1, 2, 3]);
+    const listDevices = () => qmp('human-monitor-command', { 'command-line': 'info qtree' });
+    const readSectors = (path: string) =>
+      Promise.all(['logical', 'physical'].map((kind) => qmp('qom-get', { path, property: `${kind}_block_size` })));
+    await apply(spec);
+    expect(await listDevices()).toContain('0xf000c500a1b2c3d5');
+
+    await node.call(vmCalls.stop, { ...vm, isForced: true, waitMs: 0 });
+    await node.call(vmCalls.start, { ...vm, spec: { ...spec, clock: 'local' } });
+    expect(await listDevices()).toContain('0xf000c500a1b2c3d5');
+    expect(await listDevices()).toContain('0x5000c500a1b2c3d7');
+    expect(await readSectors('disk-device1')).toEqual([4_096, 4_096]);
+    expect(await readSectors('scsi-disk2')).toEqual([4_096, 4_096]);
+    expect(await readSectors('disk-device3')).toEqual([512, 4_096]);
+    expect(readFileSync(`/proc/${(await node.status(vm))?.pid}/cmdline`, 'utf8')).toContain('-rtc\0base=localtime\0');
+  });
+
   it('uses the disk I/O that the node supports, after a hot-plug and after a start', async () => {
     const { node, vm, qmp, apply, findNode, createDisk } = await boot();
     const { fileSystem } = await readMount(node.dir);

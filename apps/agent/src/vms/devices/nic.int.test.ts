@@ -279,6 +279,27 @@ describe.skipIf(installedQemu === null || !existsSync(LINUX_IMAGE))(
       await expect.poll(fetchPage, POLL).toBe('page\n');
     });
 
+    it('keep their link down from the start and after a snapshot, until it is set up', async () => {
+      const { node, setNics, bootLinux } = await setUp();
+      const nics = [natNic(0), natNic(1, { linkDown: true }), natNic(2, { linkDown: true })];
+      const vm = await bootLinux(nics);
+      // A new terminal repeats the earlier output, so each check prints another word.
+      const expectLinks = (links: string, word: string) =>
+        vm.terminal.type(
+          `sleep 3; until [ "$(cat /sys/class/net/eth?/carrier | xargs)" = "${links}" ]; do sleep 1; done; echo ${word}-$?\n`,
+          `${word}-0`,
+        );
+      await vm.terminal.type(`${['eth0', 'eth1', 'eth2'].map(waitForNic).join('; ')}; echo up-$?\n`, 'up-0');
+      await expectLinks('1 0 0', 'booted');
+      await node.restart();
+      vm.terminal = await node.serial(vm);
+      await node.call(vmCalls.snapshot, { ...vm, name: 'paused', hasMemory: true });
+      await expectLinks('1 0 0', 'resumed');
+      const changed = nics.map((nic, slot): VmNic => ({ ...nic, linkDown: slot === 0 || undefined }));
+      expect(await setNics(vm, changed)).toEqual(APPLIED);
+      await expectLinks('0 1 1', 'changed');
+    });
+
     it.skipIf(!canHotPlugTaps)('have a queue for each vCPU of the process, also after a revert', async () => {
       const { node, setNics, bootLinux, ip } = await setUp({ hasBridge: true });
       const vm = await bootLinux([BRIDGED_NIC], 2);

@@ -10,6 +10,7 @@ import { getGuestMtu, getGuestNics } from '@quorate/core/networks/overlay';
 import type { Forward } from '@quorate/core/vms/forward';
 import { findBackendMismatch, hasOverlayNic } from '@quorate/core/vms/network-backend';
 import type { VmSpec } from '@quorate/core/vms/vm';
+import { warnAndContinue } from '@quorate/kit/failure-log';
 import { buildNicDevice, nicDeviceId } from '@quorate/qemu/hardware/devices';
 import { removeDevice } from '@quorate/qemu/hot-plug';
 import type { Qmp } from '@quorate/qemu/qmp';
@@ -45,8 +46,16 @@ export const NIC_DEVICE: Device = {
     const { args } = await context.networks.connect(withBootIso(spec, bootIso), { accel }, signal);
     return { trailingArgs: args, hostDevices: [TUN_DEVICE, VHOST_DEVICE] };
   },
-  needsActivation: hasOverlayNic,
+  needsActivation: (spec) => hasOverlayNic(spec) || spec.nics.some(({ linkDown }) => linkDown),
   activate: ({ networks }, run, signal) => networks.activate(run, signal),
+  attach: async (vm, qmp, spec) => {
+    watchResumes(vm, qmp);
+    await setLinksDown(qmp, spec);
+  },
+  reattach: (vm, qmp) => {
+    watchResumes(vm, qmp);
+    setLinksDownInBackground(vm, qmp);
+  },
   apply: (vm, { signal, isPartOfJob }) => (isPartOfJob ? tryApplyNics(vm, signal) : applyNics(vm, signal)),
   retry: (vm) => retryNicsInBackground(vm),
   release: ({ context }, spec) => context.networks.release(spec),
@@ -58,6 +67,24 @@ export const NIC_DEVICE: Device = {
     return hasOtherNics || hasOtherBackend ? 'its network configuration has changed' : null;
   },
 };
+
+/** Sets the link of the backend, which QEMU passes on to the NIC. The backend then drops packets whatever the NIC shows. */
+const setLink = (qmp: Qmp, { slot, linkDown }: SlottedNic): Promise<unknown> =>
+  qmp.run('set_link', { name: `net${slot}`, up: !linkDown });
+
+const setLinksDown = (qmp: Qmp, spec: VmSpec): Promise<unknown> =>
+  Promise.all(listSlottedNics(spec).flatMap((nic) => (nic.linkDown && !nic.isDetaching ? setLink(qmp, nic) : [])));
+
+const setLinksDownInBackground = ({ activeRun, context }: DeviceVm, qmp: Qmp): void => {
+  if (activeRun === null) return;
+  setLinksDown(qmp, activeRun.run.spec).catch(warnAndContinue(context.logger, 'failed to disconnect a NIC'));
+};
+
+/** QEMU's Intel NICs show a link again when the guest continues after a pause or a migration. */
+const watchResumes = (vm: DeviceVm, qmp: Qmp): void =>
+  void qmp.listen((event) => {
+    if (event === 'RESUME') setLinksDownInBackground(vm, qmp);
+  });
 
 /**
  * Applies the NICs in the VM's spec to its process. The caller holds the VM's lock. It is safe to repeat.
@@ -203,6 +230,8 @@ const updateNics = async (session: Session): Promise<void> => {
     const wanted = findDesired(session, actual);
     if (wanted === undefined) continue;
     await hotPlug.updateTap(running(), actual, wanted);
+    // The next agent sets a link down if the record says so. A link is therefore down only while it is recorded as down.
+    if (actual.linkDown && !wanted.linkDown) await setLink(running().qmp, wanted);
     const isSameModel = getNicModel(running().spec, actual) === getNicModel(running().spec, wanted);
     let nic = {
       ...wanted,
@@ -219,6 +248,7 @@ const updateNics = async (session: Session): Promise<void> => {
     }
     nic = { ...nic, forwards: wanted.forwards.filter((forward) => includesForward(nic.forwards, forward)) };
     if (!isSameNics([nic], [actual])) await record(nic.slot, nic);
+    if (nic.linkDown) await setLink(running().qmp, nic);
   }
 };
 
@@ -232,6 +262,7 @@ const attachNics = async (session: Session): Promise<void> => {
       await hotPlug.connect(running(), nic);
       const { spec, networkBackend, qmp } = running();
       await qmp.run('device_add', buildNicDevice(spec, nic, countQueues(spec, nic, networkBackend)));
+      if (nic.linkDown) await setLink(qmp, nic);
     } catch (error) {
       await detachNics(session, 0).catch(() => undefined);
       throw error;

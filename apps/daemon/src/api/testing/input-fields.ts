@@ -45,7 +45,7 @@ const NEUTRAL_FIELDS = [
   ...['sshKeys.create.name', 'sshKeys.delete.name', 'publicKey', 'user', 'password', 'sshKeys', 'userData'],
   ...['userDataBase64', 'networkConfig', 'httpPath'],
   // Identifiers that only the guest sees.
-  ...['serial', 'smbiosUuid'],
+  ...['serial', 'smbiosUuid', 'wwn'],
   // Addresses. The rules in `modules/projects` restrict the dangerous ones.
   ...['address', 'allowedSources', 'bridge', 'cidr', 'dns', 'gateway', 'mac', 'ports', 'range.first', 'range.last'],
   ...['searchDomains', 'images.create.spec.url', 'rules.allow', 'rules.deny', 'allowedAddresses'],

@@ -86,7 +86,9 @@ const runSession = async (deps: BackupsDeps, record: StoredVmBackup, onReady: (s
   const repository = await openRepository(deps, { id: record.repository }, signal);
   const { project } = record.vm;
   const { snapshotId, treeId, files } = record.content;
-  const disks = files.slice(0, record.vm.devices.disks.length);
+  const disks = files
+    .slice(0, record.vm.devices.disks.length)
+    .map((file, index) => ({ ...file, sectorFormat: record.vm.devices.disks[index]?.sectorFormat }));
   // A node has four sessions, of which a project leaves half to the others.
   const maxProjectSessions = project === DEFAULT_PROJECT ? 4 : 2;
   const request = { project, maxProjectSessions, snapshotId, treeId, disks };

@@ -29,6 +29,13 @@ const BUS_OPTIONS = [
   { value: 'sata', label: 'SATA (no hot-plug)' },
 ] as const;
 
+const SECTOR_OPTIONS = [
+  { value: '512n', label: '512 bytes' },
+  { value: '512e', label: '512 bytes, 4096 physical (512e)' },
+  { value: '4kn', label: '4096 bytes (4Kn)' },
+] as const;
+
+const SECTOR_HINT = 'After a change to or from 4096 bytes, the guest does not find the existing partitions.';
 const SERIAL_HINT = 'The guest sees this in /dev/disk/by-id. SCSI allows 36 characters, and the other buses allow 20.';
 const ISO_HINT = 'You can add ISO images on the Images page.';
 
@@ -46,15 +53,17 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
       gib: '10',
       pool: vm.status.disks[0]?.pool ?? 'local',
       bus: vm.status.disks[0]?.bus ?? 'virtio',
+      sectorFormat: '512n' as NonNullable<ListedDisk['sectorFormat']>,
       serial: '',
       backup: true,
     },
-    toInput: ({ image, gib, pool, bus, serial, backup }) => ({
+    toInput: ({ image, gib, pool, bus, sectorFormat, serial, backup }) => ({
       name: vm.metadata.fullName,
       image: toOptional(image),
       sizeBytes: image !== '' && gib.trim() === '' ? undefined : gibToBytes(gib),
       pool,
       bus,
+      sectorFormat: sectorFormat === '512n' ? undefined : sectorFormat,
       serial: toOptional(serial),
       backup: backup ? undefined : false,
     }),
@@ -93,6 +102,7 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
       />
       <FormSelect control={control} name="pool" label="Storage pool" options={pools.map(toNameOption)} />
       <FormSelect control={control} name="bus" label="Bus" options={BUS_OPTIONS} />
+      <FormSelect control={control} name="sectorFormat" label="Sectors" options={SECTOR_OPTIONS} />
       <FormText control={control} name="serial" label="Serial number" hint={SERIAL_HINT} placeholder="Automatic" />
       <FormCheckbox control={control} name="backup">
         Include the disk in VM backups
@@ -102,12 +112,18 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
 };
 
 /** Changes the settings of a disk. */
-export const EditDiskDialog = ({ vm, disk: { slot, bus, serial = '', limits, backup = true }, onClose }: DiskProps) => {
+export const EditDiskDialog = ({
+  vm,
+  disk: { slot, bus, sectorFormat = '512n', wwn = '', serial = '', limits, backup = true },
+  onClose,
+}: DiskProps) => {
   const api = useApi();
   const { form, control } = useApiForm({
     schema: EditVmDiskInputSchema,
     defaultValues: {
       bus,
+      sectorFormat,
+      wwn,
       serial,
       mibPerSecond: limits?.bytesPerSecond === undefined ? '' : String(limits.bytesPerSecond / MIB),
       iops: String(limits?.iops ?? ''),
@@ -117,6 +133,8 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, serial = '', limits, bac
       name: vm.metadata.fullName,
       disk: slot,
       bus: values.bus,
+      sectorFormat: values.sectorFormat === sectorFormat ? undefined : values.sectorFormat,
+      wwn: values.wwn === wwn ? undefined : values.wwn || null,
       serial: values.serial === serial ? undefined : values.serial,
       bytesPerSecond: values.mibPerSecond === '' ? null : Math.round(Number(values.mibPerSecond) * MIB),
       iops: values.iops === '' ? null : Number(values.iops),
@@ -133,7 +151,7 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, serial = '', limits, bac
     <FormDialog
       form={form}
       title={`Edit disk ${slot} of ${vm.metadata.fullName}`}
-      description="Limits count reads and writes together, and apply immediately. A new bus or serial number applies at the next start."
+      description="Limits count reads and writes together, and apply immediately. A new bus, sector size, WWN or serial number applies at the next start."
       verb="Save"
       icon={Save}
       mutation={edit}
@@ -150,6 +168,8 @@ export const EditDiskDialog = ({ vm, disk: { slot, bus, serial = '', limits, bac
       />
       <FormText control={control} name="iops" label="IOPS limit" placeholder="No limit" inputMode="numeric" />
       <FormSelect control={control} name="bus" label="Bus" options={BUS_OPTIONS} />
+      <FormSelect control={control} name="sectorFormat" label="Sectors" hint={SECTOR_HINT} options={SECTOR_OPTIONS} />
+      <FormText control={control} name="wwn" label="WWN" placeholder="None" mono />
       <FormText control={control} name="serial" label="Serial number" hint={SERIAL_HINT} />
       {slot !== FIRST_DISK_SLOT && (
         <FormCheckbox control={control} name="backup">

@@ -3,6 +3,7 @@
 /** The panels for disks and CD drives on the Hardware tab of a VM. */
 import type { Vm } from '@quorate/core/api/vms';
 import {
+  describeDiskHardware,
   describeDiskLimits,
   describeDiskState,
   type ListedDisk,
@@ -42,7 +43,10 @@ const DISK_COLUMNS: readonly Column<ListedDisk>[] = [
   { header: 'Disk', cell: ({ slot }) => <span className="whitespace-nowrap">Disk {slot}</span> },
   { header: 'Size', cell: ({ sizeBytes }) => <span className="whitespace-nowrap">{formatBytes(sizeBytes)}</span> },
   { header: 'State', cell: describeDiskState },
-  { header: 'Bus', cell: ({ bus }) => DISK_BUSES[bus].label },
+  {
+    header: 'Bus',
+    cell: (disk) => [DISK_BUSES[disk.bus].label, describeDiskHardware(disk)].filter(Boolean).join(', '),
+  },
   { header: 'Serial number', truncate: 'narrow', cell: ({ serial }) => serial },
   { header: 'Limits', cell: (disk) => describeDiskLimits(disk) ?? NONE },
   { header: 'Pool', cell: ({ pool }) => <ClusterLink href={`/storage?name=${pool}`}>{pool}</ClusterLink> },

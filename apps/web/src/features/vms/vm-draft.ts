@@ -41,6 +41,7 @@ export type NicDraft = {
   readonly mac: string;
   /** An empty string selects the default model. */
   readonly model: NonNullable<NicRequest['model']> | '';
+  readonly linkDown: boolean;
   /** An empty string leaves the choice to the cluster. */
   readonly defaultRoute: 'on' | 'off' | '';
   readonly vlan: string;
@@ -54,7 +55,7 @@ export type NicDraft = {
   /** Absent for a new NIC. */
   readonly existing?: Pick<
     Vm['status']['nics'][number],
-    'mac' | 'model' | 'hasDefaultRoute' | 'securityGroups' | 'antiSpoofing' | 'allowedAddresses'
+    'mac' | 'model' | 'linkDown' | 'hasDefaultRoute' | 'securityGroups' | 'antiSpoofing' | 'allowedAddresses'
   >;
 };
 export const NEW_NIC: NicDraft = {
@@ -63,6 +64,7 @@ export const NEW_NIC: NicDraft = {
   address: '',
   mac: '',
   model: '',
+  linkDown: false,
   defaultRoute: '',
   vlan: '',
   trunks: '',
@@ -214,6 +216,7 @@ export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
       forwards,
       mac,
       model,
+      linkDown = false,
       hasDefaultRoute,
       vlan,
       trunks,
@@ -227,6 +230,7 @@ export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
       address: '',
       mac: '',
       model,
+      linkDown,
       defaultRoute: hasDefaultRoute ? 'on' : '',
       vlan: String(vlan ?? ''),
       trunks: trunks ?? '',
@@ -234,7 +238,7 @@ export const toNicDrafts = ({ status: { nics } }: Vm): NicDraft[] =>
       securityGroups,
       antiSpoofing,
       allowedAddresses: allowedAddresses?.join(', ') ?? '',
-      existing: { mac, model, hasDefaultRoute, securityGroups, antiSpoofing, allowedAddresses },
+      existing: { mac, model, linkDown, hasDefaultRoute, securityGroups, antiSpoofing, allowedAddresses },
     }),
   );
 
@@ -246,6 +250,7 @@ export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
       address,
       mac,
       model,
+      linkDown,
       defaultRoute,
       vlan,
       trunks,
@@ -264,6 +269,7 @@ export const toNicRequests = (nics: readonly NicDraft[]): NicRequest[] =>
         address: toOptional(address),
         mac: existing?.mac ?? toOptional(mac.toLowerCase()),
         model: model === '' || model === existing?.model ? undefined : model,
+        linkDown: linkDown === Boolean(existing?.linkDown) ? undefined : linkDown,
         defaultRoute: ['', existing?.hasDefaultRoute && 'on'].includes(defaultRoute)
           ? undefined
           : defaultRoute === 'on',

@@ -126,6 +126,9 @@ export const NicFields = ({ omitsFirstNetwork = false }: { readonly omitsFirstNe
             {!nic.existing && <AddressFields index={index} network={findResource(networks, nic.network)} />}
             {isOverlay(networks, nic.network) ? <ForwardsField index={index} /> : <BridgeFields index={index} />}
             {assignsAddresses(findResource(networks, nic.network)) && <AllowedAddressesField index={index} />}
+            <FormCheckbox control={control} name={`nics.${index}.linkDown`}>
+              Link down (cable unplugged)
+            </FormCheckbox>
           </div>
           <span className="pt-6.5">
             <IconButton icon={X} label={`Remove NIC ${index + 1}`} onClick={() => remove(index)} />

@@ -96,11 +96,12 @@ const Details = ({ vm: { metadata, status } }: { readonly vm: Vm }) => (
   </details>
 );
 
-const NetworkCell = ({ network, hasDefaultRoute, vlan, trunks, securityGroups, antiSpoofing }: Nic) => (
+const NetworkCell = ({ network, linkDown, hasDefaultRoute, vlan, trunks, securityGroups, antiSpoofing }: Nic) => (
   <>
     <PageLink href={networkPath(network)} className={LINK_CLASSES}>
       {network}
     </PageLink>
+    {linkDown && <span className="block text-xs whitespace-nowrap text-soft">link down</span>}
     {hasDefaultRoute && <span className="block text-xs whitespace-nowrap text-soft">default route</span>}
     {vlan !== undefined && <span className="block text-xs whitespace-nowrap text-soft">VLAN {vlan}</span>}
     {trunks !== undefined && <span className="block text-xs wrap-anywhere text-soft">trunks {trunks}</span>}

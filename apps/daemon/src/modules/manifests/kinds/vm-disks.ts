@@ -81,6 +81,8 @@ export const resolveDisks = ({ project, spec, current }: Target<'VM'>, context: 
       image: kept === undefined ? image : kept.image,
       pool: pool ?? kept?.pool,
       bus: disk.bus ?? kept?.bus,
+      sectorFormat: disk.sectorFormat ?? kept?.sectorFormat,
+      wwn: disk.wwn ?? kept?.wwn,
       serial: disk.serial ?? kept?.serial,
       limits: disk.limits,
       backup: disk.backup === false ? false : undefined,
@@ -106,7 +108,8 @@ export const compareDisks = (current: Spec, spec: Spec): FieldChange[] => {
       if (field === 'image' || field === 'size' || field === 'pool')
         return { ...change, path: getDiskPath(spec, index, field), destroysData: field === 'image' || undefined };
       if (field === 'bus') return { ...change, needsRestart: getDiskBus(spec, disk) !== getDiskBus(spec, existing) };
-      return { ...change, needsRestart: field === 'serial' || (field === 'detached' && !canHotPlug(disk)) };
+      const isHardware = field === 'sectorFormat' || field === 'wwn' || field === 'serial';
+      return { ...change, needsRestart: isHardware || (field === 'detached' && !canHotPlug(disk)) };
     });
   });
   const removed = (current.disks ?? []).filter(({ slot }) => findDisk(spec.disks, slot) === undefined);
@@ -114,7 +117,14 @@ export const compareDisks = (current: Spec, spec: Spec): FieldChange[] => {
 };
 
 /** Returns the fields that `vms.editDisk` changes. */
-const pickEditable = ({ bus, serial, limits, backup }: DiskSpec) => ({ bus, serial, limits, backup });
+const pickEditable = ({ bus, sectorFormat, wwn, serial, limits, backup }: DiskSpec) => ({
+  bus,
+  sectorFormat,
+  wwn,
+  serial,
+  limits,
+  backup,
+});
 
 /** Returns the slot of the disk that a step deletes or replaces, or undefined. */
 export const findDestroyedSlot = ({ input, destroysData }: Step): number | undefined =>
@@ -166,8 +176,9 @@ export const planDiskSteps = (
     if (disk.size !== existing.size) steps.push(step('resize', slot, { sizeBytes: request.sizeBytes }));
     if (compareValues(pickEditable(existing), pickEditable(disk), []).length > 0) {
       const { bytesPerSecond = null, iops = null } = request.limits ?? {};
+      const { bus, sectorFormat, wwn, serial } = disk;
       const backup = disk.backup !== false;
-      steps.push(step('editDisk', slot, { bus: disk.bus, serial: disk.serial, bytesPerSecond, iops, backup }));
+      steps.push(step('editDisk', slot, { bus, sectorFormat, wwn, serial, bytesPerSecond, iops, backup }));
     }
     if (detached !== existing.detached) steps.push(step(detached ? 'detachDisk' : 'attachDisk', slot));
   }

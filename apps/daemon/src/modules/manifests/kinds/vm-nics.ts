@@ -119,6 +119,7 @@ export const resolveNics = ({ project, spec, current }: Target<'VM'>, context: P
       mac: request.mac ?? existing?.mac,
       forwards: forwards.length > 0 ? forwards : undefined,
       model: request.model ?? existing?.model,
+      linkDown: request.linkDown || undefined,
       defaultRoute: resolveDefaultRoute(request, existing, requests),
       vlan: options?.vlan,
       trunks: options?.trunks,
@@ -157,6 +158,7 @@ export const toNicRequests = (nics: readonly NicSpec[] = [], currentNics: readon
     const existing = currentNics.find(({ mac }) => mac === nic.mac);
     return {
       ...nic,
+      ...(existing?.linkDown && { linkDown: nic.linkDown ?? false }),
       vlan: nic.vlan ?? null,
       trunks: nic.trunks ?? null,
       rateLimitMbps: nic.rateLimitMbps ?? null,

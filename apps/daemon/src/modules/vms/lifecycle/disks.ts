@@ -90,10 +90,13 @@ export const createDiskOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
     editDisk: defineChange('vm.edit', (record, input: EditVmDiskInput) => {
       const current = requireDisk(record.spec, input.disk);
       const { bus = current.bus, bytesPerSecond = current.limits?.bytesPerSecond, iops = current.limits?.iops } = input;
+      const { sectorFormat = current.sectorFormat, wwn = current.wwn } = input;
       const limits = normalizeLimits({ bytesPerSecond: bytesPerSecond ?? undefined, iops: iops ?? undefined });
       const backup = (input.backup ?? current.backup) === false ? false : undefined;
       const spec = withChangedDisk(record.spec, input.disk, {
         bus,
+        sectorFormat,
+        wwn: wwn ?? undefined,
         serial: input.serial ?? current.serial,
         limits,
         backup,

@@ -30,7 +30,7 @@ export const normalizeLimits = (limits: DiskLimits | undefined): DiskLimits | un
  */
 export const validateDisks = (
   vm: SomeVmSettings,
-  disks: readonly Pick<DiskSpec, 'backup' | 'bus' | 'serial' | 'slot'>[],
+  disks: readonly Pick<DiskSpec, 'backup' | 'bus' | 'sectorFormat' | 'wwn' | 'serial' | 'slot'>[],
 ): void => {
   const hasSata = disks.some(({ bus }) => bus === 'sata');
   if (hasSata && getVmSettings(vm).arch !== 'x86_64')
@@ -47,7 +47,23 @@ export const validateDisks = (
         hint: 'To stop backing up the VM, remove the VM from its backup policies.',
       });
     const serial = getDiskSerial({ ...disk, slot });
-    const { label, maxSerialLength } = DISK_BUSES[getDiskBus(vm, disk)];
+    const bus = getDiskBus(vm, disk);
+    const { label, maxSerialLength } = DISK_BUSES[bus];
+    if (bus === 'sata' && disk.sectorFormat === '4kn')
+      throw new AppError('INVALID_INPUT', {
+        message: `disk ${slot} has 4096-byte sectors, which a SATA disk does not support`,
+        hint: 'Use the bus "virtio" or "scsi".',
+      });
+    if (bus === 'virtio' && disk.wwn !== undefined)
+      throw new AppError('INVALID_INPUT', {
+        message: `disk ${slot} has a WWN, which a VirtIO disk does not support`,
+        hint: 'Use the bus "scsi" or "sata", or remove the WWN.',
+      });
+    if (disk.wwn !== undefined && disks.findIndex(({ wwn }) => wwn === disk.wwn) < index)
+      throw new AppError('INVALID_INPUT', {
+        message: `two disks have the same WWN ${disk.wwn}`,
+        hint: 'Give each disk of the VM its own WWN.',
+      });
     if (serial.length > maxSerialLength)
       throw new AppError('INVALID_INPUT', {
         message: `the serial number of disk ${slot} has ${serial.length} characters, but a ${label} disk allows ${maxSerialLength}`,
@@ -96,6 +112,8 @@ export const planDisk = async (
     sizeBytes,
     image: image?.name ?? null,
     ...(request.bus && { bus: request.bus }),
+    ...(request.sectorFormat && { sectorFormat: request.sectorFormat }),
+    ...(request.wwn && { wwn: request.wwn }),
     ...(request.serial && { serial: request.serial }),
     ...(limits && { limits }),
     ...(request.backup === false && { backup: false }),
@@ -103,11 +121,23 @@ export const planDisk = async (
 };
 
 /** Converts a disk in a spec to the request that adds the disk to a VM. */
-export const toDiskRequest = ({ size, image, pool, bus, serial, limits, backup }: DiskSpec): DiskRequest => ({
+export const toDiskRequest = ({
+  size,
+  image,
+  pool,
+  bus,
+  sectorFormat,
+  wwn,
+  serial,
+  limits,
+  backup,
+}: DiskSpec): DiskRequest => ({
   sizeBytes: toBytes(size),
   image,
   pool,
   bus,
+  sectorFormat,
+  wwn,
   serial,
   limits: limits && { ...limits, bytesPerSecond: toBytes(limits.bytesPerSecond) },
   backup,
@@ -135,8 +165,8 @@ export const planNewVmDisks = async (
   signal: AbortSignal,
 ): Promise<PlannedDisk[]> => {
   const requests = specs.map(toDiskRequest);
-  const { bus, serial, limits } = requests[0] ?? {};
-  const disks: PlannedDisk[] = [{ ...first, bus, serial, limits: normalizeLimits(limits) }];
+  const { bus, sectorFormat, wwn, serial, limits } = requests[0] ?? {};
+  const disks: PlannedDisk[] = [{ ...first, bus, sectorFormat, wwn, serial, limits: normalizeLimits(limits) }];
   for (const request of requests.slice(1))
     disks.push(await planDisk(deps, { request, cluster, defaultPool: first.pool, vm }, signal));
   validateDisks(settings, disks);

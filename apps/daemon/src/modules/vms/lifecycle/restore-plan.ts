@@ -28,6 +28,7 @@ import { LOCATE_TIMEOUT_MS } from '../state/locator';
 /** The options of a backed-up NIC that a request can replace or remove. */
 const NIC_OPTIONS = [
   'model',
+  'linkDown',
   'defaultRoute',
   'vlan',
   'trunks',
@@ -108,7 +109,7 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
     if (keepsMac && deps.allocations.addresses.hasMac(mac))
       throw new AppError('IN_USE', { message: `another VM has the MAC address ${mac}`, hint: NEW_IDENTITY_HINT });
     // Options such as a VLAN tag have no meaning in another network.
-    const kept = nic.network.name === networks[index] ? options : { model: options.model };
+    const kept = nic.network.name === networks[index] ? options : { model: options.model, linkDown: options.linkDown };
     const requested = NIC_OPTIONS.filter((key) => input.nics?.[index]?.[key] !== undefined).map((key) => [
       key,
       nic[key],

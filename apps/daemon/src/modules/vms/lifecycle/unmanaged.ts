@@ -259,7 +259,7 @@ const planAdoptedNics = async (
     const keptAddress = address !== null && isFree && target.cidr === nic.network.cidr ? { address } : {};
     const allowedAddresses = listPortableAddresses(nic, { name, project: input.toProject, network: target, addresses });
     const common = { network: target.name, networkType: target.type, mac, allowedAddresses, ...keptAddress };
-    if (target.type === 'overlay') return { ...common, slot, model: nic.model, forwards };
+    if (target.type === 'overlay') return { ...common, slot, model: nic.model, linkDown: nic.linkDown, forwards };
     // The NIC keeps the filters that an overlay network always applies.
     const filters = nic.network.type === 'overlay' ? { securityGroups: true, antiSpoofing: true } : {};
     return { ...toClonedNicRequest(nic, index), ...common, ...filters };
