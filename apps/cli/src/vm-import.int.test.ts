@@ -29,6 +29,7 @@ import { createApiHelpers, POLL_OPTIONS } from '@quorate/daemon/main/testing/api
 import { createLocalReplica, type LocalReplica } from '@quorate/daemon/main/testing/local-replica';
 import { buildOva } from '@quorate/daemon/modules/vms/testing/build-ova';
 import { findUefiFirmware, listUefiFirmware, requireUefiFirmware } from '@quorate/qemu/firmware/descriptors';
+import { readSeed } from '@quorate/qemu/seed';
 import { hasOvmf, hasSwtpm, readTpmBootCount, runTpm } from '@quorate/qemu/testing/firmware';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
@@ -238,6 +239,36 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     expect((await quorate(['vm', 'show', 'shop'])).out).toMatch(/Import .*Boot test passed.*import --confirm shop/);
     expect(await quorate(['vm', 'import', '--confirm', 'shop'])).toMatchObject({ status: 0 });
     expect(await quorate(['vm', 'start', 'shop'])).toMatchObject({ status: 0 });
+  });
+
+  it('writes a seed, and keeps a link state, a WWN and the clock, which can then be changed', async () => {
+    const backup = buildBackup(`localtime: 1\nide2: local:vm-1-cloudinit,media=cdrom
+scsi1: local:vm-1-disk-2,backup=0,size=3M,wwn=0x5000c500a1b2c3d5
+net0: virtio=BC:24:11:00:00:31,bridge=other,link_down=1\nipconfig0: ip=198.51.100.9/24,gw=198.51.100.1`);
+    const { status, err } = await importStream(backup, '--name', 'seeded');
+    expect({ status, err }).toEqual({ status: 0, err: expect.stringMatching(/link down.*ip=198\.51\.100\.9/s) });
+    expect((await getVm('seeded')).spec).toMatchObject({
+      clock: 'local',
+      disks: [{}, { size: '3MiB', wwn: '5000c500a1b2c3d5', backup: false }, {}],
+      nics: [{ linkDown: true }],
+    });
+    const path = join(getPoolDir(), (await readState()).volumes.find((name) => /^seeded-.*seed/.test(name)) ?? '');
+    expect(
+      await readSeed({ img: 'qemu-img', path, format: 'raw', scratch: dir }, AbortSignal.timeout(60_000)),
+    ).toMatchObject({
+      hasExistingGuest: true,
+      network: expect.stringContaining('bc:24:11:00:00:31'),
+    });
+
+    const manifest = (await quorate(['export', 'vm', 'seeded'])).out.replace('linkDown: true', 'linkDown: false');
+    writeFileSync(join(dir, 'seeded.yaml'), manifest.replace('c3d5', 'c3d6'));
+    expect(await quorate(['apply', '-f', join(dir, 'seeded.yaml'), '--yes'])).toMatchObject({ status: 0 });
+    expect((await getVm('seeded')).spec.nics[0]?.linkDown).toBeUndefined();
+    expect((await quorate('vm nic set seeded 0 --link down'.split(' '))).out).toContain('link down');
+    await quorate('vm disk set seeded 1 --sector-format 4kn'.split(' '));
+    expect((await quorate(['vm', 'show', 'seeded'])).out).toContain('4096-byte sectors, WWN 5000c500a1b2c3d6');
+    await quorate('vm disk set seeded 1 --wwn none'.split(' '));
+    expect((await quorate(['vm', 'show', 'seeded'])).out).not.toContain('WWN');
   });
 
   it('rejects a start without the confirmation before the upload', async () => {

@@ -180,17 +180,21 @@ const describeResult = (task: ImportTask, { metadata, spec, status }: Vm) => ({
   ha: spec.ha,
   cpus: spec.cpus,
   memoryBytes: toBytes(spec.memory),
-  disks: status.disks.map(({ sizeBytes, bus, serial = null }, index) => ({
+  disks: status.disks.map(({ sizeBytes, bus, sectorFormat, wwn, serial = null }, index) => ({
     from: task.disks?.[index]?.from,
     sizeBytes,
     bus,
+    sectorFormat,
+    wwn,
     serial,
   })),
-  nics: status.nics.map(({ network, mac, model }, index) => ({
+  nics: status.nics.map(({ network, mac, model, linkDown, trunks }, index) => ({
     from: task.nics?.[index]?.from,
     network,
     mac,
     model,
+    linkDown,
+    trunks,
     vlan: spec.nics[index]?.vlan ?? null,
   })),
   labels: metadata.labels,

@@ -1,4 +1,5 @@
 import type { VmImportPlan } from '@quorate/core/api/vm-import';
+import { describeDiskHardware } from '@quorate/core/descriptions/vm-disks';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatBytes } from './format';
 import { formatKeyValues } from './table';
@@ -10,13 +11,28 @@ const join = (details: readonly unknown[]): string => sanitizeLine(details.filte
 
 /** Formats the preview of an import. */
 export const formatImportPlan = (plan: VmImportPlan): string => {
-  const disks = plan.disks.map(({ from, sizeBytes, bus, serial }, slot) => {
+  const disks = plan.disks.map((disk, slot) => {
+    const { from, sizeBytes, bus, serial } = disk;
     const size = sizeBytes === null ? 'unknown size' : formatBytes(sizeBytes);
-    return [`Disk ${slot}`, join([size, bus, serial && `serial number ${serial}`, `was "${from}"`])] as const;
+    return [
+      `Disk ${slot}`,
+      join([size, bus, describeDiskHardware(disk), serial && `serial number ${serial}`, `was "${from}"`]),
+    ] as const;
   });
   const nics = plan.nics.map(
-    ({ from, network, vlan, model, mac }, slot) =>
-      [`NIC ${slot}`, join([network, vlan && `VLAN ${vlan}`, model, mac ?? 'new MAC', `was "${from}"`])] as const,
+    ({ from, network, vlan, trunks, model, linkDown, mac }, slot) =>
+      [
+        `NIC ${slot}`,
+        join([
+          network,
+          vlan && `VLAN ${vlan}`,
+          trunks && `trunk ${trunks}`,
+          model,
+          linkDown && 'link down',
+          mac ?? 'new MAC',
+          `was "${from}"`,
+        ]),
+      ] as const,
   );
   const summary = formatKeyValues([
     ['Name', plan.name],
@@ -25,6 +41,7 @@ export const formatImportPlan = (plan: VmImportPlan): string => {
     ['Firmware', join([plan.firmware?.toUpperCase(), plan.secureBoot && 'Secure Boot', plan.tpm && 'TPM 2.0'])],
     ['CPU model', plan.cpuModel ?? null],
     ['Profile', plan.profile ?? null],
+    ['Clock', plan.clock ?? null],
     ['SMBIOS UUID', plan.smbiosUuid ?? null],
     ['Boot order', plan.bootOrder?.join(', ') ?? null],
     ['Start order', plan.startOrder?.toString() ?? null],

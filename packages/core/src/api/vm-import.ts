@@ -8,9 +8,11 @@ import {
   DiskBusSchema,
   FullNameSchema,
   MAX_DISKS,
-  MAX_NICS,
   NicModelSchema,
+  SearchDomainSchema,
+  TrunksSchema,
   VlanSchema,
+  VmDiskSchema,
   VmIdSchema,
 } from '../vms/vm';
 import { ImportPartSchema, MAX_IMPORT_PARTS, UploadPositionSchema } from '../vms/vm-import-calls';
@@ -22,6 +24,8 @@ const TargetNetworkSchema = FullNameSchema.nullable();
 
 /** The most entries in `omitted` and in `notes`, and the length of one entry. */
 export const SOURCE_LIST_LIMITS = { entries: 100, characters: 400 };
+/** A source can have more NICs than a VM, because the user can omit some. */
+export const MAX_SOURCE_NICS = 32;
 const SourceTextSchema = z
   .string()
   .max(SOURCE_LIST_LIMITS.characters)
@@ -35,6 +39,8 @@ const PartSchema = z.string().min(1).max(255);
 /** The position in the boot order, where lower numbers come first. Null if the source does not boot from the device. */
 const BootPositionSchema = z.number().int().min(0).nullable();
 
+const DISK_OPTIONS = VmDiskSchema.pick({ sectorFormat: true, wwn: true, backup: true }).shape;
+
 const ExportedDiskSchema = z.object({
   /** The disk's name in the source, such as `scsi0` or `vda`. */
   name: SourceTextSchema,
@@ -44,20 +50,39 @@ const ExportedDiskSchema = z.object({
   capacityBytes: z.number().int().positive().nullable(),
   /** `scsi` is any SCSI controller other than virtio-scsi, such as LSI or PVSCSI. */
   bus: z.enum(['virtio', 'virtio-scsi', 'scsi', 'sata', 'ide', 'other']),
+  ...DISK_OPTIONS,
   serial: SourceTextSchema.nullable(),
+  /** True if the guest sees another vendor or model than that of QEMU's disks. */
+  hasCustomModel: z.boolean().optional(),
   bootPosition: BootPositionSchema,
 });
 export type ExportedDisk = z.infer<typeof ExportedDiskSchema>;
+
+/** The addresses that cloud-init gives the NIC `name`. The other fields are those of Proxmox VE's `ipconfigN`. */
+export const IpConfigSchema = z.object({
+  name: z.string().regex(/^eth\d{1,2}$/),
+  ip: z.union([z.literal('dhcp'), z.cidrv4()]).optional(),
+  gw: z.ipv4().optional(),
+  ip6: z.union([z.enum(['dhcp', 'auto']), z.cidrv6()]).optional(),
+  gw6: z.ipv6().optional(),
+});
+export type IpConfig = z.infer<typeof IpConfigSchema>;
+export const ExportedDnsSchema = z.object({
+  addresses: z.array(z.union([z.ipv4(), z.ipv6()])).max(8),
+  search: z.array(SearchDomainSchema).max(16),
+});
 
 const ExportedNicSchema = z.object({
   /** The bridge or the network in the source. */
   network: SourceNetworkSchema,
   vlan: VlanSchema.nullable(),
+  trunks: TrunksSchema.optional(),
   mac: NicRequestSchema.shape.mac.unwrap().nullable(),
   /** The source's name of the model in lowercase, such as `virtio` or `rtl8139`. Empty if it is not known. */
   model: SourceTextSchema,
   /** False if the source has the NIC's link down. */
   isConnected: z.boolean(),
+  ipConfig: IpConfigSchema.optional(),
   bootPosition: BootPositionSchema,
 });
 export type ExportedNic = z.infer<typeof ExportedNicSchema>;
@@ -71,6 +96,10 @@ export const ExportedHardwareSchema = z.object({
   cpus: z.number().int().positive(),
   memoryBytes: z.number().positive(),
   isWindows: z.boolean(),
+  /** True if the source does not name the operating system. */
+  isOsGuessed: z.boolean().optional(),
+  /** True for a Windows that is older than Vista. */
+  lacksAhciDriver: z.boolean().optional(),
   arch: VM_SETTING_FIELDS.arch.unwrap(),
   chipset: z.enum(['i440fx', 'q35', 'other']),
   firmware: VM_SETTING_FIELDS.firmware.unwrap(),
@@ -78,10 +107,14 @@ export const ExportedHardwareSchema = z.object({
   tpm: z.boolean(),
   smbiosUuid: VmIdSchema.nullable(),
   /** Further settings that have an equivalent in the source. */
-  settings: z.object(VM_SETTING_FIELDS).pick({ startOrder: true, startDelay: true, deletionProtection: true }),
+  settings: z
+    .object(VM_SETTING_FIELDS)
+    .pick({ clock: true, startOrder: true, startDelay: true, deletionProtection: true }),
   /** In the order in which the guest finds them. */
   disks: z.array(ExportedDiskSchema).max(MAX_DISKS),
-  nics: z.array(ExportedNicSchema).max(MAX_NICS),
+  nics: z.array(ExportedNicSchema).max(MAX_SOURCE_NICS),
+  /** The name servers and search domains of the NICs that have an `ipConfig`. */
+  dns: ExportedDnsSchema.optional(),
   cdromBootPosition: BootPositionSchema,
   /** The content of the UEFI variable store and of the TPM. Null if the source does not include it. */
   firmwareParts: z.object({ firmwareVars: PartSchema.nullable(), tpmState: PartSchema.nullable() }),
@@ -106,7 +139,7 @@ const ImportOptionsSchema = z.object({
   ),
   networkMap: z
     .array(z.strictObject({ from: z.string().max(105), to: TargetNetworkSchema }))
-    .max(2 * MAX_NICS)
+    .max(2 * MAX_SOURCE_NICS)
     .default([])
     .describe(
       'Maps the bridges or networks of the source to networks of the cluster. Write a VLAN as `vmbr0.20`. A target of null omits the NIC.',
@@ -177,7 +210,13 @@ export const VmImportPlanSchema = z.object({
   ...VM_SETTING_FIELDS,
   /** `sizeBytes` is null if the size is known only after the disk has been converted. */
   disks: z.array(
-    z.object({ from: z.string(), sizeBytes: z.number().nullable(), bus: DiskBusSchema, serial: z.string().nullable() }),
+    z.object({
+      from: z.string(),
+      sizeBytes: z.number().nullable(),
+      bus: DiskBusSchema,
+      ...DISK_OPTIONS,
+      serial: z.string().nullable(),
+    }),
   ),
   /** `from` is the key for `networkMap`. `mac` is null if the NIC gets a new address. `vlan` is the NIC's own tag. */
   nics: z.array(
@@ -187,6 +226,10 @@ export const VmImportPlanSchema = z.object({
       mac: z.string().nullable(),
       model: NicModelSchema,
       vlan: z.number().int().nullable(),
+      trunks: z.string().optional(),
+      linkDown: z.boolean().optional(),
+      /** The guest's static address, if the network manages that subnet. */
+      address: z.string().optional(),
     }),
   ),
   labels: z.record(z.string(), z.string()),

@@ -101,6 +101,9 @@ export const listDisks = (descriptor: Descriptor, items: readonly XmlNode[]) => 
       const parent = getText(item, 'parent');
       const bus = readBus(items.find((entry) => parent !== '' && getText(entry, 'instanceid') === parent));
       takeItem(item, ['hostresource', 'automaticallocation']);
-      return { item, disk: { name: `disk${index}`, ...findDisk(descriptor, item), bus, serial: null } };
+      return {
+        item,
+        disk: { name: `disk${index}`, ...findDisk(descriptor, item), bus, serial: null, hasCustomModel: true },
+      };
     });
 };

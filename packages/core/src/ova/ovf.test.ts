@@ -141,6 +141,38 @@ describe('parseOvf', () => {
     expect(parseOvf(buildOvf({ hardware })).smbiosUuid).toBe(uuid);
   });
 
+  it("orders VMware's NICs as the guest finds them, or calls the order a guess", () => {
+    const slots = [192, 224, 256, 1_184];
+    const text = buildOvf({ nics: slots.map((slot) => ({ network: String(slot) })) });
+    expect(parseOvf(text).notes.join()).toContain('order of the NICs is a guess');
+    const setting = '$&<vmw:Config vmw:key="slotInfo.pciSlotNumber" vmw:value="$1"/>';
+    const { nics } = parseOvf(text.replace(/>(\d+)<\/rasd:Connection>/g, setting));
+    expect(nics.map(({ network }) => network)).toEqual(['1184', '192', '224', '256']);
+  });
+
+  it('reads the clock and the cable of VirtualBox, and the start order', () => {
+    expect(parseOvf(VIRTUALBOX).settings).toEqual({ clock: 'local' });
+    const text = VIRTUALBOX.replace('<Network>', '<RTC localOrUTC="UTC"/>$&')
+      .replace('slot="1"', '$& cable="false"')
+      .replace(
+        '</Envelope>',
+        '<StartupSection><Item ovf:id="Office PC" ovf:order="2" ovf:startDelay="45"/></StartupSection>$&',
+      );
+    expect(parseOvf(text)).toMatchObject({
+      settings: { clock: 'utc', startOrder: 2, startDelay: 45 },
+      nics: [{ isConnected: false }],
+    });
+  });
+
+  it.each([
+    ['winNetStandardGuest', true, false],
+    ['WindowsXP_64', true, false],
+    ['windows9_64Guest', false, false],
+    ['otherGuest64', false, true],
+  ])('knows what the type %s says about the guest', (osType, lacksAhciDriver, isOsGuessed) => {
+    expect(parseOvf(buildOvf({ osType }))).toMatchObject({ lacksAhciDriver, isOsGuessed });
+  });
+
   it('reads one VM of several', () => {
     const other = /<VirtualSystem .*<\/VirtualSystem>/s.exec(buildOvf({ name: 'db', cpus: 3 }))?.[0];
     const text = buildOvf().replace(

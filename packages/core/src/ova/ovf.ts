@@ -2,8 +2,16 @@
  * Parses an OVF descriptor into the VM that it describes. It supports OVF 0.9, 1.x and 2.x (DMTF DSP0243). OVF has no
  * standard way to describe firmware, so the extensions of VMware and VirtualBox are also read.
  */
-import type { ExportedHardware } from '../api/vm-import';
-import { toBoundedList, toDescription, toMac, toSafeText, toUuid } from '../vm-import/source-text';
+import { type ExportedHardware, MAX_SOURCE_NICS } from '../api/vm-import';
+import {
+  sortNics,
+  toBoundedList,
+  toDescription,
+  toMac,
+  toSafeText,
+  toStartSettings,
+  toUuid,
+} from '../vm-import/source-text';
 import {
   find,
   findAll,
@@ -17,7 +25,6 @@ import {
   takeText,
   type XmlNode,
 } from '../vm-import/xml';
-import { MAX_NICS } from '../vms/vm';
 import { invalidOvaError } from './invalid-ova';
 import { listDisks } from './ovf-disks';
 import { chooseConfiguration, getResourceType, parseUnit, RESOURCE_TYPES, selectItems, takeItem } from './ovf-items';
@@ -57,6 +64,9 @@ const BOOT_DEVICE_TYPES: readonly (readonly [RegExp, readonly number[]])[] = [
 const WINDOWS_IDS = [
   15, 16, 17, 18, 19, 58, 63, 67, 69, 70, 71, 72, 73, 74, 75, 76, 77, 103, 105, 111, 112, 113, 114, 115,
 ];
+
+/** The ID of Windows Vista, which follows the IDs of all older versions. */
+const VISTA_ID = 73;
 
 const parseEnvelope = (text: string): XmlNode => {
   if (text.length > MAX_DESCRIPTOR_BYTES) throw invalidOvaError('the OVF descriptor is larger than 1 MiB');
@@ -113,26 +123,43 @@ const readSize = (items: readonly XmlNode[], notes: string[]) => {
   return { cpus: cpus ?? 1, memoryBytes: Math.ceil(bytes / MIB) * MIB };
 };
 
-const listNics = ({ items, virtualBox }: OvfSystem) => {
+/**
+ * Returns a number that sorts VMware's devices as the guest finds them, or NaN. From its highest bits, a slot number has
+ * the function of a PCI bridge (3 bits), the bridge (5 bits) and the device (5 bits).
+ */
+const takePciOrder = (item: XmlNode): number => {
+  const slot = Number(takeVmwareSetting(item, 'slotinfo.pcislotnumber'));
+  return slot > 0 ? 256 * ((slot >> 5) % 32) + 32 * (slot >> 10) + (slot % 32) : Number.NaN;
+};
+
+const listNics = ({ items, virtualBox, notes }: OvfSystem) => {
   // VirtualBox writes one item for each enabled adapter, and keeps the MAC addresses in its own section.
   const allAdapters = findAll(virtualBox, 'network', 'adapter');
   const adapters = allAdapters.filter((entry) => isTrue(getAttribute(entry, 'enabled')));
   takeSubtrees(allAdapters.filter((entry) => !adapters.includes(entry)));
-  const nics = items.filter((item) => getResourceType(item) === RESOURCE_TYPES.nic);
-  return nics.slice(0, MAX_NICS).map((item, index) => {
+  const getAddress = (item: XmlNode) => Number(getText(item, 'addressonparent')) || 0;
+  const nicItems = items
+    .filter((item) => getResourceType(item) === RESOURCE_TYPES.nic)
+    .sort((a, b) => getAddress(a) - getAddress(b));
+  const nics = nicItems.slice(0, MAX_SOURCE_NICS).map((item, index) => {
     const adapter = adapters[index];
     takeItem(item, ['connection', 'resourcesubtype', 'automaticallocation']);
     take(adapter, { slot: /^/, enabled: /^/, type: /^/, macaddress: /^/ });
     const model = getText(item, 'resourcesubtype') || getAttribute(adapter, 'type');
+    const links = [getText(item, 'automaticallocation'), takeAttribute(adapter, 'cable')];
     const nic = {
       network: toSafeText(getText(item, 'connection')),
       vlan: null,
       mac: toMac(getText(item, 'address') || getAttribute(adapter, 'macaddress')),
       model: toSafeText(model.toLowerCase()).replace(/^virtio.*/, 'virtio'),
-      isConnected: !/^(false|0)$/i.test(getText(item, 'automaticallocation')),
+      isConnected: !links.some((link) => /^(false|0)$/i.test(link)),
     };
-    return { item, nic };
+    return { item, nic, pciOrder: takePciOrder(item) };
   });
+  // VMware has four PCIe bridges, and reuses the first one for further devices.
+  if (nics.length > 3 && virtualBox === undefined && nics.some(({ pciOrder }) => Number.isNaN(pciOrder)))
+    notes.push('The export has no PCI addresses, so the order of the NICs is a guess. Check it in the guest.');
+  return sortNics(nics, notes);
 };
 
 /** Consumes a setting of VMware and returns its value, or an empty string. */
@@ -166,14 +193,35 @@ const readSmbiosUuid = ({ system, hardware, virtualBox }: OvfSystem): string | n
   return uuid.replace(/^(..)(..)(..)(..)-(..)(..)-(..)(..)/, '$4$3$2$1-$6$5-$8$7');
 };
 
+const readSettings = (envelope: XmlNode, { system, virtualBox, notes }: OvfSystem): ExportedHardware['settings'] => {
+  const startup = [envelope, system, find(envelope, 'virtualsystemcollection')]
+    .flatMap((parent) => findAll(parent, 'startupsection', 'item'))
+    .find((item) => getAttribute(item, 'id') === getAttribute(system, 'id'));
+  take(startup, { id: /^/ });
+  const takeNumber = (name: string) => /^\d{1,15}$/.exec(takeAttribute(startup, name))?.[0];
+  // VirtualBox omits the element for local time. VMware does not export the setting.
+  const rtc = find(virtualBox, 'rtc') ?? find(system, VIRTUALBOX_SECTION, 'platform', 'rtc');
+  return {
+    ...toStartSettings({ order: takeNumber('order'), delay: takeNumber('startdelay') }, notes),
+    ...(virtualBox && { clock: takeAttribute(rtc, 'localorutc') === 'UTC' ? 'utc' : 'local' }),
+  };
+};
+
 const readGuest = (system: XmlNode) => {
   const section = find(system, 'operatingsystemsection');
   takeSubtrees(findAll(system, 'operatingsystemsection'));
   const type = getAttribute(section, 'ostype') || getText(section, 'ostype');
-  const hasWindowsId = WINDOWS_IDS.includes(Number(getAttribute(section, 'id')));
+  const id = Number(getAttribute(section, 'id'));
+  const description = getText(section, 'description');
+  const isWindows = type === '' ? WINDOWS_IDS.includes(id) || /windows/i.test(description) : /^(arm-)?win/i.test(type);
+  const isOldWindows = /^win(dows)?( server)? ?(xp|net|200[03]|nt ?[34]|ntguest|9[58]|me|31)/i.test(
+    type || description.replace(/^microsoft /i, ''),
+  );
   return {
-    isWindows:
-      type === '' ? hasWindowsId || /windows/i.test(getText(section, 'description')) : /^(arm-)?win/i.test(type),
+    isWindows,
+    // The IDs 0 and 1 mean "unknown" and "other", and 102 is "other, 64-bit".
+    isOsGuessed: type === '' ? [0, 1, 102].includes(id) : /^other(guest|_|$)/i.test(type),
+    lacksAhciDriver: isOldWindows || (type === '' && WINDOWS_IDS.includes(id) && id < VISTA_ID),
     arch: /^arm-|_arm64$/i.test(type) ? ('aarch64' as const) : ('x86_64' as const),
   };
 };
@@ -260,7 +308,7 @@ export const parseOvf = (text: string, { configuration, sourceVm }: OvfSelection
     labels: {},
     chipset: 'other' as const,
     smbiosUuid: readSmbiosUuid(source),
-    settings: {},
+    settings: readSettings(envelope, source),
     firmwareParts: { firmwareVars: null, tpmState: null },
     ...readDevices(source, { envelope, system, configuration: chosen }),
     ...readSize(items, notes),

@@ -1,8 +1,17 @@
 /** Reads the disks, NICs and boot order of a libvirt domain. Source: https://libvirt.org/formatdomain.html */
-import type { ExportedDisk, ExportedHardware, ExportedNic } from '../api/vm-import';
-import { MAX_DISKS, MAX_NICS, VlanSchema } from '../vms/vm';
-import { invalidSourceError, toMac, toSafeText } from './source-text';
-import { find, findAll, getAttribute, take, takeAttribute, takeSubtrees, takeText, type XmlNode } from './xml';
+import { type ExportedDisk, type ExportedHardware, type ExportedNic, MAX_SOURCE_NICS } from '../api/vm-import';
+import { MAX_DISKS, VlanSchema } from '../vms/vm';
+import {
+  describePassedThroughDisk,
+  getAtaSerial,
+  invalidSourceError,
+  sortNics,
+  toMac,
+  toSafeText,
+  toTrunks,
+  toWwn,
+} from './source-text';
+import { find, findAll, getAttribute, getText, take, takeAttribute, takeSubtrees, takeText, type XmlNode } from './xml';
 
 /** Where the source's host stores content. It is untrusted, and only for a client on the user's own computer. */
 export type LibvirtLocation =
@@ -20,10 +29,12 @@ export type LibvirtPart = {
   readonly dependsOn?: 'backingStore' | 'dataStore' | undefined;
 };
 
+/** `notes` collects sentences for the user. */
+type Context = Pick<ExportedHardware, 'chipset'> & { readonly notes: string[] };
+
 const ANY = /^/;
 /** The bus that libvirt derives from a disk's name. */
 const BUS_BY_PREFIX: Readonly<Record<string, string>> = { vd: 'virtio', sd: 'scsi', hd: 'ide' };
-const PLAIN_BUSES = ['virtio', 'sata', 'ide'] as const;
 
 /** Returns the location that a `<source>` element names, without consuming it. */
 export const getLocation = (source: XmlNode | undefined): LibvirtLocation | null => {
@@ -48,10 +59,44 @@ const sortDisks = (disks: readonly XmlNode[]): XmlNode[] => {
   );
 };
 
-const readBus = (disk: XmlNode, devices: XmlNode | undefined): Pick<ExportedDisk, 'bus' | 'serial'> => {
+/** Returns the serial number of an IDE or SATA disk without one. A disk without an address gets the one of its name. */
+const getDefaultAtaSerial = (disk: XmlNode, { chipset }: Context): string => {
+  const address = find(disk, 'address');
+  const get = (name: string) => Number(getAttribute(address, name));
+  const byName = getName(disk).charCodeAt(2) - 'a'.charCodeAt(0);
+  if (getBusName(disk) === 'ide') return getAtaSerial(address ? 2 * get('bus') + get('unit') : byName);
+  const port = address ? 6 * get('controller') + get('unit') : byName;
+  return getAtaSerial((chipset === 'q35' ? 0 : 4) + 2 * port);
+};
+
+const readSectorFormat = (disk: XmlNode, { notes }: Context): ExportedDisk['sectorFormat'] => {
+  const name = getName(disk);
+  const blockio = find(disk, 'blockio');
+  const logical = Number(takeAttribute(blockio, 'logical_block_size')) || 512;
+  const physical = Number(takeAttribute(blockio, 'physical_block_size')) || logical;
+  if (logical !== 512 && logical !== 4_096)
+    throw invalidSourceError(
+      `the disk ${name} has ${logical}-byte sectors, but only 512 and 4096 bytes are supported`,
+      'Move its data to another disk, and remove the disk from a copy of the XML.',
+    );
+  if (physical > logical && physical !== 4_096)
+    notes.push(
+      `The physical sector size of disk ${name} changes from ${physical} to 4096 bytes. Its partitions stay valid.`,
+    );
+  if (getAttribute(disk, 'device') === 'lun') notes.push(describePassedThroughDisk(name));
+  if (logical === 4_096) return '4kn';
+  return physical > logical ? '512e' : undefined;
+};
+
+const readBus = (
+  disk: XmlNode,
+  devices: XmlNode | undefined,
+  context: Context,
+): Pick<ExportedDisk, 'bus' | 'serial'> => {
   const name = getBusName(disk);
   const serial = toSafeText(takeText(disk, 'serial')) || null;
-  if (name !== 'scsi') return { bus: PLAIN_BUSES.find((bus) => bus === name) ?? 'other', serial };
+  if (name === 'ide' || name === 'sata') return { bus: name, serial: serial ?? getDefaultAtaSerial(disk, context) };
+  if (name !== 'scsi') return { bus: name === 'virtio' ? name : 'other', serial };
   const address = ['controller', 'bus', 'target', 'unit'].map((key) =>
     Number(getAttribute(find(disk, 'address'), key)),
   );
@@ -71,7 +116,7 @@ const findDependency = (disk: XmlNode): LibvirtPart['dependsOn'] => {
   return find(disk, 'source', 'datastore') === undefined ? undefined : 'dataStore';
 };
 
-const readDisk = (disk: XmlNode, devices: XmlNode | undefined) => {
+const readDisk = (disk: XmlNode, devices: XmlNode | undefined, context: Context) => {
   const name = getName(disk);
   const source = find(disk, 'source');
   const location = getLocation(source);
@@ -92,20 +137,35 @@ const readDisk = (disk: XmlNode, devices: XmlNode | undefined) => {
   take(driver, { name: /^qemu$/, discard: /^unmap$/ });
   const format = takeAttribute(driver, 'type') || null;
   const part: LibvirtPart = { id: name, kind: 'disk', format, location, dependsOn: findDependency(disk) };
-  return { part, disk: { name, part: name, capacityBytes: null, ...readBus(disk, devices) } };
+  const wwn = toWwn(getText(disk, 'wwn'));
+  if (wwn !== undefined) takeText(disk, 'wwn');
+  const hasCustomModel =
+    getAttribute(disk, 'device') === 'lun' || Boolean(find(disk, 'vendor') ?? find(disk, 'product'));
+  const device = {
+    ...readBus(disk, devices, context),
+    sectorFormat: readSectorFormat(disk, context),
+    wwn,
+    hasCustomModel,
+  };
+  return { part, disk: { name, part: name, capacityBytes: null, ...device } };
 };
 
-const readVlan = (nic: XmlNode): number | null => {
-  const vlan = find(nic, 'vlan');
-  const tags = findAll(vlan, 'tag');
-  const isTrunk = tags.length > 1 || getAttribute(vlan, 'trunk') === 'yes';
-  // A trunk is only listed. Its untagged frames belong to its native VLAN.
-  const tag = isTrunk ? tags.find((entry) => getAttribute(entry, 'nativemode') === 'untagged') : tags[0];
-  if (tag === undefined) return null;
-  const text = isTrunk ? getAttribute(tag, 'id') : takeAttribute(tag, 'id');
-  const id = text === '0' ? null : VlanSchema.safeParse(Number(text)).data;
-  if (id === undefined) throw invalidSourceError(`a NIC has the invalid VLAN tag "${toSafeText(text)}"`);
-  return id;
+const readVlans = (nic: XmlNode): Pick<ExportedNic, 'vlan' | 'trunks'> => {
+  const element = find(nic, 'vlan');
+  const tags = findAll(element, 'tag');
+  const isTrunk = tags.length > 1 || getAttribute(element, 'trunk') === 'yes';
+  // The untagged frames of a trunk belong to its native VLAN.
+  const native = isTrunk ? tags.find((entry) => getAttribute(entry, 'nativemode') === 'untagged') : tags[0];
+  const tagged = tags.filter((tag) => tag !== native);
+  const trunks = toTrunks(tagged.map((tag) => getAttribute(tag, 'id')));
+  if (trunks !== undefined) {
+    take(element, { trunk: ANY });
+    for (const tag of tags) take(tag, { id: ANY, nativemode: /^untagged$/ });
+  }
+  const text = native === undefined ? '0' : takeAttribute(native, 'id');
+  const vlan = text === '0' ? null : VlanSchema.safeParse(Number(text)).data;
+  if (vlan === undefined) throw invalidSourceError(`a NIC has the invalid VLAN tag "${toSafeText(text)}"`);
+  return { vlan, trunks };
 };
 
 const readNic = (nic: XmlNode): Omit<ExportedNic, 'bootPosition'> => {
@@ -119,11 +179,18 @@ const readNic = (nic: XmlNode): Omit<ExportedNic, 'bootPosition'> => {
   const network = names.find((name) => name !== '') ?? type;
   return {
     network: toSafeText(portGroup === '' ? network : `${network}/${portGroup}`),
-    vlan: readVlan(nic),
+    ...readVlans(nic),
     mac: toMac(takeAttribute(find(nic, 'mac'), 'address')),
     model: toSafeText(takeAttribute(find(nic, 'model'), 'type').toLowerCase()).replace(/^virtio-.*/, 'virtio'),
     isConnected: takeAttribute(find(nic, 'link'), 'state') !== 'down',
   };
+};
+
+/** Returns NaN for a NIC without a PCI address. */
+const getPciOrder = (nic: XmlNode): number => {
+  const address = find(nic, 'address');
+  const get = (name: string) => Number(getAttribute(address, name));
+  return getAttribute(address, 'type') === 'pci' ? 256 * get('bus') + 8 * get('slot') + get('function') : Number.NaN;
 };
 
 /** Returns a function that gives a device's boot position. `<os><boot>` names the first device of each kind. */
@@ -154,6 +221,7 @@ const takeCdDrive = (drive: XmlNode): void => {
  */
 export const readLibvirtDevices = (
   domain: XmlNode,
+  context: Context,
 ): Pick<ExportedHardware, 'disks' | 'nics' | 'cdromBootPosition'> & { readonly parts: LibvirtPart[] } => {
   const devices = find(domain, 'devices');
   const ofKind = (kind: RegExp) => findAll(devices, 'disk').filter((disk) => kind.test(getAttribute(disk, 'device')));
@@ -171,14 +239,18 @@ export const readLibvirtDevices = (
   // A NIC of the type "hostdev" is a passed-through device.
   const nicNodes = findAll(devices, 'interface')
     .filter((nic) => getAttribute(nic, 'type') !== 'hostdev')
-    .slice(0, MAX_NICS);
+    .slice(0, MAX_SOURCE_NICS);
   const getPosition = readBootOrder(domain, { hd: diskNodes[0], cdrom: cds[0], network: nicNodes[0] });
-  const disks = diskNodes.map((node) => ({ ...readDisk(node, devices), bootPosition: getPosition(node) }));
+  const disks = diskNodes.map((node) => ({ ...readDisk(node, devices, context), bootPosition: getPosition(node) }));
   for (const drive of cds) takeCdDrive(drive);
   const cdPositions = cds.flatMap((drive) => getPosition(drive) ?? []);
+  const nics = sortNics(
+    nicNodes.map((node) => ({ node, pciOrder: getPciOrder(node) })),
+    context.notes,
+  );
   return {
     disks: disks.map(({ disk, bootPosition }) => ({ ...disk, bootPosition })),
-    nics: nicNodes.map((nic) => ({ ...readNic(nic), bootPosition: getPosition(nic) })),
+    nics: nics.map(({ node }) => ({ ...readNic(node), bootPosition: getPosition(node) })),
     cdromBootPosition: cdPositions.sort((a, b) => a - b)[0] ?? null,
     parts: disks.map(({ part }) => part),
   };

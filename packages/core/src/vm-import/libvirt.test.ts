@@ -29,7 +29,7 @@ describe('parseLibvirtDomain', () => {
       ['vdb', 'virtio', 'DATA', 2],
       ['vdaa', 'virtio', null, null],
       ['sda', 'virtio-scsi', 'drive-scsi1-0-0-3', null],
-      ['sdb', 'sata', null, null],
+      ['sdb', 'sata', 'QM00003', null],
     ]);
     expect(hardware.nics).toEqual([
       { network: 'br0', vlan: 20, mac: '52:54:00:aa:00:01', model: 'virtio', isConnected: true, bootPosition: 1 },
@@ -70,6 +70,36 @@ describe('parseLibvirtDomain', () => {
     });
   });
 
+  it.each([
+    ["logical_block_size='4096'", '4kn'],
+    ["logical_block_size='512' physical_block_size='4096'", '512e'],
+    ["logical_block_size='512' physical_block_size='512'", undefined],
+  ])('keeps the WWN and the sector sizes of %s', (sizes, sectorFormat) => {
+    const vm = read(
+      buildDomain({ devices: buildDomainDisk('sda', 'scsi', `<blockio ${sizes}/><wwn>5000C500A1B2C3D5</wwn>`) }),
+    );
+    expect([vm.disks[0]?.sectorFormat, vm.disks[0]?.wwn, vm.omitted]).toEqual([sectorFormat, '5000c500a1b2c3d5', []]);
+  });
+
+  it.each([
+    ["offset='timezone' timezone='Asia/Tokyo'", 'local', 1],
+    ["offset='variable' adjustment='0' basis='localtime'", 'local', 0],
+    ["offset='variable' adjustment='-7200'", 'utc', 1],
+  ])('reads the clock with %s, and reports an offset', (attributes, clock, length) => {
+    expect(read(buildDomain({ extra: `<clock ${attributes}/>` }))).toMatchObject({
+      settings: { clock },
+      notes: { length },
+    });
+  });
+
+  it('orders the NICs by their PCI addresses, and reads a trunk', () => {
+    const buildNic = (bridge: string, bus: string, extra = '') =>
+      `<interface type='bridge'><source bridge='${bridge}'/><address type='pci' bus='${bus}' slot='0x00'/>${extra}</interface>`;
+    const trunk = "<vlan trunk='yes'><tag id='7'/><tag id='5' nativeMode='untagged'/><tag id='9'/></vlan>";
+    const { nics } = read(buildDomain({ devices: VDA + buildNic('late', '0x0a', trunk) + buildNic('early', '0x02') }));
+    expect(nics).toMatchObject([{ network: 'early' }, { network: 'late', vlan: 5, trunks: '7,9' }]);
+  });
+
   it('lists the vCPUs that are not plugged in', () => {
     const vm = read(buildDomain().replace('<vcpu>', `<vcpu current='1'>`));
     expect(vm).toMatchObject({ cpus: 1, omitted: ['vcpu (CPU hotplug up to 2 vCPUs)'] });
@@ -87,7 +117,7 @@ describe('parseLibvirtDomain', () => {
     expect(vm.omitted).toEqual([
       ...['currentMemory', 'future', 'qemu:commandline', 'disk (vda): driver cache, driver future'],
       ...['disk (cdrom, sda): source', 'graphics (vnc)', 'hostdev (pci, subsystem)'],
-      'interface (52:54:00:aa:00:01): script, vlan',
+      'interface (52:54:00:aa:00:01): script',
     ]);
     expect(JSON.stringify(vm)).not.toContain('hunter2');
   });
@@ -100,6 +130,7 @@ describe('parseLibvirtDomain', () => {
     ['a directory as a disk', 'source file', 'source dir', 'is not a file'],
     ['two disks with one name', '</devices>', `${VDA}$&`, 'two disks named "vda"'],
     ['a path as the name of a disk', "dev='vda'", "dev='../vda'", 'invalid name'],
+    ['2048-byte sectors', '</disk>', "<blockio logical_block_size='2048'/>$&", '2048-byte sectors'],
     ['an unknown unit', 'GiB', 'pages', 'unknown unit'],
     ['a DTD', '<domain', '<!DOCTYPE domain>$&', 'document type declaration'],
     ['a missing end', '</domain>', '', 'not valid XML'],

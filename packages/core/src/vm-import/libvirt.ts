@@ -4,7 +4,15 @@
  */
 import type { ExportedHardware } from '../api/vm-import';
 import { getLocation, type LibvirtPart, readLibvirtDevices } from './libvirt-devices';
-import { invalidSourceError, toBoundedList, toDescription, toSafeText, toUuid } from './source-text';
+import {
+  CLOCK_OFFSET_NOTE,
+  describeQemuArguments,
+  invalidSourceError,
+  toBoundedList,
+  toDescription,
+  toSafeText,
+  toUuid,
+} from './source-text';
 import {
   find,
   findAll,
@@ -77,7 +85,7 @@ const readSize = (domain: XmlNode) => {
   return { cpus, maxCpus: Number(maximum), memoryBytes: Math.ceil(bytes / MIB) * MIB };
 };
 
-const readPlatform = (domain: XmlNode): Pick<ExportedHardware, 'arch' | 'chipset' | 'isWindows'> => {
+const readPlatform = (domain: XmlNode): Pick<ExportedHardware, 'arch' | 'chipset'> => {
   const type = find(domain, 'os', 'type');
   const kind = takeText(type);
   if (kind !== 'hvm')
@@ -93,13 +101,32 @@ const readPlatform = (domain: XmlNode): Pick<ExportedHardware, 'arch' | 'chipset
     );
   // terminology-ignore: libvirt names the attribute.
   const x86Chipset = takeAttribute(type, 'machine').includes('q35') ? 'q35' : 'i440fx';
-  const system = takeAttribute(find(domain, 'metadata', 'libosinfo', 'os'), 'id');
-  // Other guests rarely get Hyper-V enlightenments or a clock in local time.
-  const looksLikeWindows =
-    find(domain, 'features', 'hyperv') !== undefined || getAttribute(find(domain, 'clock'), 'offset') === 'localtime';
-  const isWindows = system === '' ? looksLikeWindows : system.includes('microsoft.com/win');
-  return { arch, chipset: arch === 'x86_64' ? x86Chipset : 'other', isWindows };
+  return { arch, chipset: arch === 'x86_64' ? x86Chipset : 'other' };
 };
+
+const readGuest = (domain: XmlNode) => {
+  const system = takeAttribute(find(domain, 'metadata', 'libosinfo', 'os'), 'id');
+  const isOsGuessed = system === '' || system.endsWith('/unknown');
+  return {
+    // Other guests rarely get Hyper-V enlightenments. Local time is no sign, because TrueNAS gives it to every guest.
+    isWindows: isOsGuessed ? find(domain, 'features', 'hyperv') !== undefined : system.includes('microsoft.com/win'),
+    isOsGuessed,
+    lacksAhciDriver: /microsoft\.com\/win(nt\/.*|\/(xp|2k|2k3|2k3r2|9[58]|me))$/.test(system),
+  };
+};
+
+const readClock = (domain: XmlNode, notes: string[]): 'utc' | 'local' => {
+  const clock = find(domain, 'clock');
+  const offset = getAttribute(clock, 'offset');
+  take(clock, { offset: /^(utc|localtime)$/ });
+  if (/^(timezone|absolute)$/.test(offset) || Number(getAttribute(clock, 'adjustment'))) notes.push(CLOCK_OFFSET_NOTE);
+  return /^(localtime|timezone)$/.test(offset) || getAttribute(clock, 'basis') === 'localtime' ? 'local' : 'utc';
+};
+
+const listQemuArguments = (domain: XmlNode): string[] => [
+  ...findAll(domain, 'commandline', 'arg').map((node) => getAttribute(node, 'value')),
+  ...findAll(domain, 'override', 'device', 'frontend', 'property').map((node) => `${getAttribute(node, 'name')}=`),
+];
 
 const readUefi = (domain: XmlNode, arch: ExportedHardware['arch']) => {
   const os = find(domain, 'os');
@@ -152,10 +179,9 @@ const readTpm = (domain: XmlNode, uuid: string | null): { tpm: boolean; part: Li
 };
 
 /** Consumes the elements whose values describe what every VM in Quorate has. */
-const takeEquivalents = (domain: XmlNode, isWindows: boolean): void => {
+const takeEquivalents = (domain: XmlNode): void => {
   take(domain, { type: ANY, id: ANY });
   for (const name of ['acpi', 'apic', 'pae', 'gic']) take(find(domain, 'features', name));
-  take(find(domain, 'clock'), { offset: isWindows ? /^localtime$/ : /^utc$/ });
   if (getText(domain, 'on_poweroff') === 'destroy') takeText(domain, 'on_poweroff');
   if (getText(domain, 'on_reboot') === 'restart') takeText(domain, 'on_reboot');
   for (const state of find(domain, 'pm')?.children ?? []) take(state, { enabled: /^no$/ });
@@ -202,7 +228,7 @@ export const parseLibvirtDomain = (xml: string): LibvirtDomain => {
   const uuid = toUuid(takeText(domain, 'uuid'));
   const { part: variables, ...firmware } = readUefi(domain, platform.arch);
   const { part: tpmState, tpm } = readTpm(domain, uuid);
-  const { parts, ...devices } = readLibvirtDevices(domain);
+  const { parts, ...devices } = readLibvirtDevices(domain, { chipset: platform.chipset, notes });
   const { maxCpus, ...size } = readSize(domain);
   const texts = [takeText(domain, 'title'), takeText(domain, 'description')];
   const vm = {
@@ -211,11 +237,12 @@ export const parseLibvirtDomain = (xml: string): LibvirtDomain => {
     description: toDescription(texts.join('\n'), notes),
     labels: {},
     smbiosUuid: toUuid(takeText(domain, 'hwuuid')) ?? uuid,
-    settings: {},
+    settings: { clock: readClock(domain, notes) },
     tpm,
     firmwareParts: { firmwareVars: variables?.id ?? null, tpmState: tpmState?.id ?? null },
     ...size,
     ...platform,
+    ...readGuest(domain),
     ...firmware,
     ...devices,
   };
@@ -223,7 +250,8 @@ export const parseLibvirtDomain = (xml: string): LibvirtDomain => {
     notes.push('The XML is that of a running domain. Shut the domain down first, or its copied disks can be corrupt.');
   if (find(domain, 'os', 'kernel') !== undefined)
     notes.push('The domain boots a kernel from its host. The imported VM boots only if a disk has a boot loader.');
-  takeEquivalents(domain, vm.isWindows);
+  notes.push(...describeQemuArguments(listQemuArguments(domain).join(' ')));
+  takeEquivalents(domain);
   const hasAddresses = find(domain, 'devices')?.children.some((device) => find(device, 'address') !== undefined);
   const omitted = toBoundedList([
     ...listUnconsumed(domain, listing),

@@ -1,9 +1,10 @@
 /** Chooses the network, model and MAC address of each NIC of an imported VM. Pure. */
 import type { ExportedHardware, ExportedNic, ImportVmOptions, VmImportPlan } from '../api/vm-import';
 import { AppError } from '../errors/app-error';
-import { type NetworkConfig, NicModelSchema } from '../vms/vm';
+import { isHostAddress } from '../networks/network';
+import { MAX_NICS, type NetworkConfig, NicModelSchema } from '../vms/vm';
 
-type BridgeNetwork = Pick<NetworkConfig, 'name' | 'bridge' | 'vlan'>;
+type BridgeNetwork = Pick<NetworkConfig, 'name' | 'bridge' | 'vlan'> & Partial<Pick<NetworkConfig, 'cidr'>>;
 /** What the plan of an import needs to know about the cluster. */
 export type ImportTarget = {
   /** The bridge networks that the VM's project may use. */
@@ -25,19 +26,22 @@ type Context = ImportTarget & {
 export const getSourceLan = ({ network, vlan }: Pick<ExportedNic, 'network' | 'vlan'>): string =>
   vlan === null ? network : `${network}.${vlan}`;
 
-/** Prefers a network that is the VLAN. Otherwise the NIC gets its own tag in the untagged network of the bridge. */
-const findOnBridge = (networks: readonly BridgeNetwork[], bridge: string | null, vlan: number | null) => {
+/**
+ * Prefers a network that is the VLAN. Otherwise the NIC gets its own tag in the untagged network of the bridge, which a
+ * trunk requires.
+ */
+const findOnBridge = (networks: readonly BridgeNetwork[], bridge: string | null, { vlan, trunks }: ExportedNic) => {
   const find = (id: number | null) => networks.find((entry) => entry.bridge === bridge && (entry.vlan ?? null) === id);
   const exact = find(vlan);
-  if (exact !== undefined) return { network: exact.name, vlan: null };
   const untagged = find(null);
+  if (exact !== undefined && !(trunks && untagged)) return { network: exact.name, vlan: null };
   return untagged && { network: untagged.name, vlan };
 };
 
 /** Returns the connection of a tagged NIC whose bridge, but not whose VLAN, may have been mapped to `target`. */
 const keepVlan = (nic: ExportedNic, target: string | undefined, { bridgeNetworks }: Context): Connection => {
   const bridge = target === undefined ? nic.network : bridgeNetworks.find(({ name }) => name === target)?.bridge;
-  const found = bridge === undefined ? undefined : findOnBridge(bridgeNetworks, bridge, nic.vlan);
+  const found = bridge === undefined ? undefined : findOnBridge(bridgeNetworks, bridge, nic);
   if (found !== undefined) return found;
   const lan = getSourceLan(nic);
   const reason =
@@ -56,19 +60,13 @@ const connect = (nic: ExportedNic, context: Context): Connection | null => {
   const exact = findEntry(lan);
   const { to } = exact ?? findEntry(nic.network) ?? { to: options.network };
   if (to === null) return null;
-  if (!nic.isConnected) {
-    const outcome =
-      exact === undefined ? 'is omitted. To connect the NIC, choose a network for it' : 'is now connected';
-    notes.push(`A NIC in "${lan}" is disconnected in the source, and ${outcome}.`);
-    if (exact === undefined) return null;
-  }
   if (nic.vlan !== null && (exact === undefined || to === undefined)) return keepVlan(nic, to, context);
   if (to !== undefined) {
     if (nic.vlan !== null && bridgeNetworks.find(({ name }) => name === to)?.vlan !== nic.vlan)
       notes.push(`The NICs in "${lan}" leave VLAN ${nic.vlan}, and join network ${to} without a tag of their own.`);
     return { network: to, vlan: null };
   }
-  const found = findOnBridge(bridgeNetworks, nic.network, null);
+  const found = findOnBridge(bridgeNetworks, nic.network, nic);
   if (found === undefined && lan !== 'default')
     notes.push(`No network of the project uses a bridge named "${lan}", so its NICs join the network "default".`);
   return found ?? { network: 'default', vlan: null };
@@ -79,8 +77,23 @@ const chooseModel = ({ model }: ExportedNic, { options, isArm, notes }: Context)
   const closest = NicModelSchema.safeParse(model).data ?? (model === '' ? 'e1000e' : 'e1000');
   const chosen = options.nicModel ?? (isArm ? 'virtio' : closest);
   if (model !== '' && chosen !== model)
-    notes.push(`The NIC model ${model} is replaced with ${chosen}. The guest needs a driver for ${chosen}.`);
+    notes.push(
+      `The NIC model ${model} is replaced with ${chosen}. The guest needs a driver for ${chosen}, and can give the NIC another name.`,
+    );
   return chosen;
+};
+
+/** Returns the trunk and the static address of a NIC, as far as its new network can have them. */
+const planBridgeOptions = (nic: ExportedNic, { network }: Connection, { bridgeNetworks, notes }: Context) => {
+  const target = bridgeNetworks.find(({ name }) => name === network);
+  const trunks = target !== undefined && target.vlan === undefined ? nic.trunks : undefined;
+  if (trunks !== nic.trunks)
+    notes.push(
+      `A NIC in "${getSourceLan(nic)}" loses its tagged VLANs ${nic.trunks}. A trunk requires a bridge network without a VLAN, and network ${network} is not one.`,
+    );
+  // Otherwise, the network would assign the guest's address to another VM.
+  const address = /^(.+)\//.exec(nic.ipConfig?.ip ?? '')?.[1];
+  return { trunks, ...(address && target?.cidr && isHostAddress(target.cidr, address) && { address }) };
 };
 
 const requireFreeMacs = (nics: readonly PlannedNic[], { describeMacHolder }: Context): void => {
@@ -101,7 +114,7 @@ const requireFreeMacs = (nics: readonly PlannedNic[], { describeMacHolder }: Con
 };
 
 /**
- * Returns the NICs of the new VM, each with its boot position.
+ * Returns the NICs of the new VM, and the NIC of the source for each of them.
  *
  * @throws AppError `INVALID_INPUT` if the map names an unknown network or a VLAN has no network, or `IN_USE`.
  */
@@ -114,18 +127,33 @@ export const planImportedNics = ({ nics }: ExportedHardware, context: Context) =
       message: `the source has no NIC in a network named "${unknown.from}"`,
       hint: `Networks in the source: ${[...names].map((name) => `"${name}"`).join(', ') || 'none'}.`,
     });
-  const planned = nics.flatMap((source) => {
+  const planned: { readonly nic: PlannedNic; readonly source: ExportedNic }[] = [];
+  for (const [index, source] of nics.entries()) {
+    const from = getSourceLan(source);
+    if (planned.length === MAX_NICS) {
+      notes.push(
+        `A VM can have ${MAX_NICS} NICs, so the guest loses NIC ${index} of the source, which is in "${from}".`,
+      );
+      continue;
+    }
     const connection = connect(source, context);
-    if (connection === null) return [];
+    if (connection === null) continue;
+    if (planned.length < index)
+      notes.push(
+        'An omitted NIC renumbers the later NICs. A guest that names NICs by position, such as OPNsense or pfSense, then applies addresses and firewall rules to the wrong NICs. To keep the positions, import the NIC and set its link down.',
+      );
     const mac = options.keepMacs ? source.mac : null;
-    const nic: PlannedNic = { from: getSourceLan(source), ...connection, mac, model: chooseModel(source, context) };
-    return [{ nic, source }];
-  });
+    const device = { mac, model: chooseModel(source, context), ...(!source.isConnected && { linkDown: true }) };
+    planned.push({
+      nic: { from, ...connection, ...device, ...planBridgeOptions(source, connection, context) },
+      source,
+    });
+  }
   const plannedNics = planned.map(({ nic }) => nic);
   requireFreeMacs(plannedNics, context);
   if (options.keepMacs && plannedNics.some(({ mac }) => mac === null))
     notes.push('The source has no usable MAC address for a NIC. That NIC gets a new address.');
   if (!options.keepMacs && planned.some(({ source }) => source.mac !== null))
     notes.push('The NICs get new MAC addresses. Network settings and DHCP reservations can depend on the old ones.');
-  return { nics: plannedNics, bootPositions: planned.map(({ source }) => source.bootPosition) };
+  return { nics: plannedNics, sources: planned.map(({ source }) => source) };
 };

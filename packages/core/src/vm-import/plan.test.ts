@@ -2,12 +2,15 @@ import { describe, expect, it } from 'vitest';
 import { type ExportedDisk, type ExportedHardware, type ExportedNic, PlanVmImportInputSchema } from '../api/vm-import';
 import { parseOvf } from '../ova/ovf';
 import { buildOvf } from '../ova/testing/ovf-fixtures';
+import { parseLibvirtDomain } from './libvirt';
 import { describeCpuModel, planImportedHardware } from './plan';
+import { planImportedSeed } from './plan-seed';
+import { buildDomain } from './testing/libvirt-fixtures';
 
 const MAC = 'bc:24:11:00:00:01';
 const USED_MAC = 'bc:24:11:00:00:99';
 const BRIDGE_NETWORKS = [
-  { name: 'lan', bridge: 'vmbr0' },
+  { name: 'lan', bridge: 'vmbr0', cidr: '198.51.100.0/24' },
   { name: 'dmz', bridge: 'vmbr0', vlan: 20 },
   { name: 'voice', bridge: 'br1', vlan: 30 },
 ];
@@ -22,7 +25,7 @@ const nic = (fields: Partial<ExportedNic> = {}): ExportedNic => ({
 });
 const plan = (source: Partial<ExportedHardware>, options: object = {}) =>
   planImportedHardware(
-    { ...parseOvf(buildOvf()), nics: [], ...source },
+    { ...parseOvf(buildOvf()), nics: [], settings: { clock: 'utc' }, ...source },
     PlanVmImportInputSchema.omit({ hardware: true }).parse({ name: 'vm', ...options }),
     { bridgeNetworks: BRIDGE_NETWORKS, describeMacHolder: (mac) => (mac === USED_MAC ? 'VM trial' : undefined) },
   );
@@ -80,8 +83,7 @@ describe('planImportedHardware', () => {
     [{ network: 'other', vlan: 20 }, { network: 'lan' }, ['dmz', null]],
     [{ vlan: 20 }, map('vmbr0.20', 'default'), ['default', null]],
     [{ vlan: 20 }, map('vmbr0', null), undefined],
-    [{ isConnected: false }, { network: 'lan' }, undefined],
-    [{ isConnected: false }, map('vmbr0', 'lan'), ['lan', null]],
+    [{ vlan: 20, trunks: '30,40-49' }, {}, ['lan', 20]],
   ])('connects the NIC %o with the options %j to %j', (fields, options, expected) => {
     const [planned] = plan({ nics: [nic(fields)] }, options).nics;
     expect(planned && [planned.network, planned.vlan]).toEqual(expected);
@@ -104,8 +106,71 @@ describe('planImportedHardware', () => {
     expect(plan(source, { keepMacs: false }).nics).toMatchObject([{ mac: null, model: 'e1000' }]);
   });
 
+  it('keeps 4096-byte sectors, even if that takes another bus than SATA', () => {
+    const disks = [disk({ bus: 'scsi' }), disk({ bus: 'scsi', sectorFormat: '4kn' })];
+    expect(plan({ isWindows: true, disks }).disks).toMatchObject([
+      { bus: 'sata' },
+      { bus: 'scsi', sectorFormat: '4kn' },
+    ]);
+  });
+
+  it.each([
+    [{ bus: 'ide' }, {}, false],
+    [{ wwn: '5000c500a1b2c3d5' }, {}, false],
+    [{ wwn: '5000c500a1b2c3d5' }, { diskBus: 'virtio' }, true],
+    [{ hasCustomModel: true }, {}, true],
+    [{ serial: null }, {}, true],
+    [{ serial: 'first' }, {}, true],
+  ] as const)('says whether the disk %o gets another name with %j', (fields, options, isRenamed) => {
+    const { notes } = plan(
+      { disks: [disk({ serial: 'first' }), disk({ name: 'data', serial: 'b', ...fields })] },
+      options,
+    );
+    expect(notes.some((note) => /data\..*by-id change/.test(note))).toBe(isRenamed);
+  });
+
+  it('does not promise that Windows before Vista boots from SATA', () => {
+    const notes = plan({ isWindows: true, lacksAhciDriver: true, disks: [disk({ bus: 'ide' })] }).notes.join();
+    expect(notes).toContain("will not boot without a vendor's driver");
+    expect(notes).not.toContain('Safe Mode');
+  });
+
+  it('keeps a local clock without taking the guest for Windows, and names each guess', () => {
+    const { hardware } = parseLibvirtDomain(buildDomain({ extra: "<clock offset='localtime'/>" }));
+    const { settings, notes } = plan(hardware);
+    expect(settings).toMatchObject({ profile: 'linux', clock: 'local' });
+    expect(notes.join()).toMatch(/profile linux is a guess.*another time zone/);
+    expect(plan(hardware, { profile: 'linux' }).notes.join()).not.toContain('guess');
+    expect(plan({ settings: {} }).notes.join()).toContain('UTC is a guess');
+  });
+
+  it('keeps the position of a disconnected NIC, and applies the limit after omitting NICs', () => {
+    const nics = Array.from({ length: 9 }, (_, index) =>
+      nic({ network: `br-${index}`, mac: null, isConnected: index !== 2 }),
+    );
+    const all = plan({ nics });
+    expect(all.nics.filter(({ linkDown }) => linkDown)).toEqual([all.nics[2]]);
+    expect(all.notes.join()).toContain('loses NIC 8');
+    expect(all.notes.join()).not.toContain('renumbers');
+    const fewer = plan({ nics }, map('br-2', null));
+    expect(fewer.nics.at(-1)?.from).toBe('br-8');
+    expect(fewer.notes.join()).toContain('renumbers');
+  });
+
+  it('keeps a trunk and reserves a static address only in a network that can have them', () => {
+    const nics = [nic({ trunks: '30,40-49', ipConfig: { name: 'eth0', ip: '198.51.100.9/24' } })];
+    expect(plan({ nics }).nics).toMatchObject([{ trunks: '30,40-49', address: '198.51.100.9' }]);
+    const other = plan({ nics }, map('vmbr0', 'dmz'));
+    expect([other.nics[0]?.trunks, other.nics[0]?.address]).toEqual([undefined, undefined]);
+    expect(other.notes.join()).toContain('loses its tagged VLANs 30,40-49');
+  });
+
   it('warns about BitLocker even if the TPM state is imported', () => {
-    const { notes } = plan({ disks: [disk()], tpm: true, firmwareParts: { firmwareVars: null, tpmState: 'tpm' } });
+    const { notes } = plan({
+      disks: [disk({ serial: 'a' })],
+      tpm: true,
+      firmwareParts: { firmwareVars: null, tpmState: 'tpm' },
+    });
     expect(notes).toEqual([expect.stringContaining('BitLocker')]);
   });
 });
@@ -120,4 +185,51 @@ it.each([
       .join()
       .includes('x86-64-v3'),
   ).toBe(isNamed);
+});
+
+describe('planImportedSeed', () => {
+  const network = {
+    name: 'lan',
+    project: 'default',
+    type: 'bridge',
+    bridge: 'br0',
+    cidr: null,
+    gateway: null,
+  } as const;
+  const ipConfig = {
+    name: 'eth1',
+    ip: '198.51.100.9/32',
+    gw: '203.0.113.1',
+    ip6: '2001:db8::9/64',
+    gw6: '2001:db8::1',
+  };
+
+  it('keeps the name and both IP families of a NIC, also with a gateway outside the subnet', () => {
+    const dns = { addresses: ['203.0.113.53'], search: ['example.org'] };
+    const seed = planImportedSeed({ dns }, [ipConfig], [{ mac: MAC, network }]);
+    expect(JSON.parse(seed?.networkConfig ?? '').ethernets).toEqual({
+      eth1: {
+        ...{ match: { macaddress: MAC }, 'set-name': 'eth1', dhcp4: false, nameservers: dns },
+        addresses: ['198.51.100.9/32', '2001:db8::9/64'],
+        routes: [
+          { to: '0.0.0.0/0', via: '203.0.113.1', 'on-link': true },
+          { to: '::/0', via: '2001:db8::1' },
+        ],
+      },
+    });
+  });
+
+  it("calls the name server a guess if the source used its host's", () => {
+    const seed = planImportedSeed({}, [ipConfig], [{ mac: MAC, network: { ...network, dns: ['203.0.113.53'] } }]);
+    expect(seed?.networkConfig).toContain('203.0.113.53');
+    expect(seed?.notes.join()).toContain('203.0.113.53 is a guess');
+  });
+
+  it('shows the values that an overlay network replaces', () => {
+    const seed = planImportedSeed({}, [ipConfig], [{ mac: MAC, network: { ...network, type: 'overlay' } }]);
+    expect(seed).toEqual({
+      networkConfig: null,
+      notes: [expect.anything(), expect.stringContaining('ip=198.51.100.9/32')],
+    });
+  });
 });

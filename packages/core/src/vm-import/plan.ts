@@ -1,16 +1,15 @@
 /** Maps a source VM and the options of an import to the hardware of the new VM. Pure. */
 import {
-  type ExportedDisk,
   type ExportedHardware,
   ImportedSizeSchema,
   type ImportVmOptions,
+  type IpConfig,
   type VmImportPlan,
 } from '../api/vm-import';
 import { AppError } from '../errors/app-error';
 import { formatBytes } from '../text/format';
-import { DiskSerialSchema } from '../vms/vm';
-import { DISK_BUSES } from '../vms/vm-disks';
-import type { SomeVmSettings, VmSettings } from '../vms/vm-settings';
+import { getClock, type SomeVmSettings, type VmSettings } from '../vms/vm-settings';
+import { planImportedDisks } from './plan-disks';
 import { type ImportTarget, planImportedNics } from './plan-nics';
 
 type ImportedHardware = Pick<
@@ -19,55 +18,10 @@ type ImportedHardware = Pick<
 > & {
   /** The settings that the guest needs. The options of the import take precedence. */
   readonly settings: SomeVmSettings;
+  /** The cloud-init addresses of each of `nics`. */
+  readonly ipConfigs: readonly (IpConfig | undefined)[];
 };
-type DiskBus = VmImportPlan['disks'][number]['bus'];
-type Guest = { readonly isArm: boolean; readonly profile: VmSettings['profile'] };
-
-const SOURCE_BUS_LABELS = {
-  virtio: 'VirtIO',
-  'virtio-scsi': 'VirtIO SCSI',
-  scsi: 'an emulated SCSI controller',
-  sata: 'SATA',
-  ide: 'IDE',
-  other: 'a bus that Quorate does not have',
-} satisfies Record<ExportedDisk['bus'], string>;
-const EQUIVALENT_BUSES: Partial<Record<ExportedDisk['bus'], DiskBus>> = {
-  virtio: 'virtio',
-  'virtio-scsi': 'scsi',
-  sata: 'sata',
-};
-
-const chooseBus = ({ bus }: ExportedDisk, { isArm, profile }: Guest): DiskBus => {
-  // An aarch64 VM has no SATA controller.
-  if (isArm) return bus === 'virtio' ? 'virtio' : 'scsi';
-  // Linux and the BSDs include a driver for virtio-scsi. Windows includes one only for SATA.
-  return EQUIVALENT_BUSES[bus] ?? (bus === 'scsi' && profile === 'linux' ? 'scsi' : 'sata');
-};
-
-const describeDriver = (bus: DiskBus, { profile }: Guest): string => {
-  if (bus !== 'sata') return 'If the guest has no virtio driver at boot, choose the disk bus SATA (--disk-bus sata).';
-  return profile === 'windows'
-    ? 'Windows must load its AHCI driver (storahci) at boot. If the boot fails, start Windows once in Safe Mode.'
-    : 'The guest needs the AHCI driver at boot.';
-};
-
-const planDisks = (exported: ExportedHardware, guest: Guest & { readonly diskBus: DiskBus | undefined }) => {
-  const notes: string[] = [];
-  const disks = exported.disks.map((disk) => {
-    const bus = guest.diskBus ?? chooseBus(disk, guest);
-    const label = bus === 'scsi' ? SOURCE_BUS_LABELS['virtio-scsi'] : DISK_BUSES[bus].label;
-    if (bus !== EQUIVALENT_BUSES[disk.bus])
-      notes.push(`The disks on ${SOURCE_BUS_LABELS[disk.bus]} are attached to ${label}. ${describeDriver(bus, guest)}`);
-    // A device reports only the start of a longer serial number, in the source too.
-    const serial = DiskSerialSchema.safeParse(disk.serial?.slice(0, DISK_BUSES[bus].maxSerialLength)).data ?? null;
-    if (serial !== disk.serial)
-      notes.push(
-        `The serial number of disk ${disk.name} is ${serial === null ? 'not valid, and is replaced' : 'shortened'}.`,
-      );
-    return { from: disk.name, sizeBytes: disk.capacityBytes, bus, serial };
-  });
-  return { disks, notes };
-};
+type Guest = Pick<VmSettings, 'profile'>;
 
 /** Returns undefined if the source has no boot order. */
 const planBootOrder = (
@@ -94,12 +48,24 @@ const chooseProfile = ({ isWindows, disks, nics }: ExportedHardware): VmSettings
   return hasVirtio || disks.some(({ bus }) => bus === 'scsi') ? 'linux' : 'emulated';
 };
 
-const describeNicNames = ({ chipset }: ExportedHardware, { profile }: Guest): string => {
-  const cause = `${chipset === 'i440fx' ? 'The chipset changes from i440FX to q35, and the' : 'The'} NICs get other PCI addresses.`;
-  return profile === 'windows'
-    ? `${cause} Windows can treat them as new adapters, which do not have the old static IP addresses.`
-    : `${cause} Their names in the guest, such as ens18 or enp1s0, can change. Before the import, make the guest's network configuration match each NIC by its MAC address.`;
-};
+const describeNicNames = ({ chipset, isOsGuessed }: ExportedHardware, { profile }: Guest): string =>
+  [
+    `${chipset === 'i440fx' ? 'The chipset changes from i440FX to q35, and the' : 'The'} NICs get other PCI addresses.`,
+    (profile !== 'windows' || isOsGuessed) &&
+      "Their names in the guest, such as ens18 or enp1s0, can change. The guest then starts without the addresses that it has configured for the old names. Before the import, bind each name to its NIC's MAC address in the guest, for example with a .link file of systemd.",
+    (profile === 'windows' || isOsGuessed) &&
+      'Windows can treat them as new adapters, which do not have the old static IP addresses.',
+  ]
+    .filter(Boolean)
+    .join(' ');
+
+const describeGuesses = (exported: ExportedHardware, options: ImportVmOptions, settings: SomeVmSettings) => [
+  exported.isOsGuessed === true &&
+    options.profile === undefined &&
+    `The source does not name its operating system, so the profile ${settings.profile} is a guess. If the guess is wrong, choose another profile (--profile).`,
+  (options.clock ?? exported.settings.clock) === undefined &&
+    `The source does not state the time of its clock, so ${settings.clock === 'utc' ? 'UTC' : 'local time'} is a guess. If the guest starts with a wrong time, change the clock (--clock).`,
+];
 
 const describeFirmware = (exported: ExportedHardware, options: ImportVmOptions): (string | false)[] => {
   const { firmwareVars, tpmState } = exported.firmwareParts;
@@ -138,28 +104,37 @@ export const planImportedHardware = (
       message: `the source VM has an unsupported size: ${cpus} vCPUs and ${formatBytes(memoryBytes)} of memory`,
       hint: 'Specify another size with --cpus and --memory.',
     });
-  const { arch, tpm, labels, omitted } = exported;
+  const { arch, tpm, labels, omitted, lacksAhciDriver } = exported;
   const isArm = (options.arch ?? arch) === 'aarch64';
   const guest = { isArm, profile: options.profile ?? (isArm ? 'linux' : chooseProfile(exported)) };
-  const { disks, notes } = planDisks(exported, { ...guest, diskBus: options.diskBus });
-  const { nics, bootPositions } = planImportedNics(exported, { ...target, options, isArm, notes });
+  const { disks, notes } = planImportedDisks(exported, { ...guest, lacksAhciDriver, diskBus: options.diskBus });
+  const { nics, sources } = planImportedNics(exported, { ...target, options, isArm, notes });
   const settings: SomeVmSettings = {
     ...exported.settings,
     profile: guest.profile,
+    clock: getClock({ ...guest, clock: options.clock ?? exported.settings.clock }),
     arch,
     firmware: isArm ? 'uefi' : exported.firmware,
     secureBoot: exported.secureBoot && options.firmware !== 'bios' && !isArm,
     tpm,
-    bootOrder: planBootOrder(exported, bootPositions),
+    bootOrder: planBootOrder(
+      exported,
+      sources.map(({ bootPosition }) => bootPosition),
+    ),
     smbiosUuid: exported.smbiosUuid ?? undefined,
   };
+  const ipConfigs = sources.map(({ ipConfig }) => ipConfig);
   const allNotes = [
+    ...describeGuesses(exported, options, settings),
     ...exported.notes,
     ...notes,
-    nics.length > 0 && describeNicNames(exported, guest),
+    // cloud-init finds its NICs by their MAC addresses, and gives them their old names.
+    ipConfigs.includes(undefined) && describeNicNames(exported, guest),
+    settings.clock === 'local' &&
+      "The clock uses the local time of the VM's host. If the source's host has another time zone, the guest starts with a wrong time.",
     ...describeFirmware(exported, options),
     Object.keys(labels).length > 0 &&
       'The tags become labels. Security groups, load balancers and backup policies that select these labels apply to the VM.',
   ].filter((note) => note !== false);
-  return { cpus, memoryBytes, disks, nics, labels, omitted, notes: [...new Set(allNotes)], settings };
+  return { cpus, memoryBytes, disks, nics, labels, omitted, notes: [...new Set(allNotes)], settings, ipConfigs };
 };

@@ -19,8 +19,8 @@ type Entry = { readonly value: string; readonly consumed: Set<string>; defaultNa
 const MAX_CONFIG_LENGTH = 2 ** 20;
 /** Only these keys and properties are listed with their values, because any other value could be a secret. */
 const PUBLIC_KEY =
-  /^(agent|audio0|balloon|cpu|cpulimit|cpuunits|hotplug|hugepages|localtime|numa|onboot|rng0|scsihw|vga|watchdog|(hostpci|usb|serial|parallel|unused)\d+)$/;
-const PUBLIC_PROPERTY = /^(aio|cache|firewall|mtu|queues|rate|ro|ssd|trunks|version|(m?bps|iops)\w*)$/;
+  /^(agent|audio0|balloon|cpu|cpulimit|cpuunits|hotplug|hugepages|localtime|nameserver|numa|onboot|rng0|scsihw|searchdomain|startdate|vga|watchdog|(hostpci|ipconfig|usb|serial|parallel|unused)\d+)$/;
+const PUBLIC_PROPERTY = /^(aio|cache|down|firewall|mtu|queues|rate|ro|ssd|trunks|version|(m?bps|iops)\w*)$/;
 /** Explains keys that users do not see in Proxmox VE's web interface. A key is listed whether or not it is here. */
 const KEY_DESCRIPTIONS: readonly (readonly [RegExp, string])[] = [
   [/^args$/, 'QEMU arguments'],
@@ -54,7 +54,7 @@ const describeSection = (name: string): string => {
 const describeRemains = (key: string, entry: Entry, reason: string | undefined): string[] => {
   if (entry.consumed.size === 0) {
     const description = reason ?? KEY_DESCRIPTIONS.find(([pattern]) => pattern.test(key))?.[1];
-    const value = PUBLIC_KEY.test(key) ? `: ${toSafeText(entry.value)}` : '';
+    const value = PUBLIC_KEY.test(key) ? `: ${toSafeText(entry.value, 200)}` : '';
     return [`${key}${description === undefined ? '' : ` (${description})`}${value}`];
   }
   const remains = splitProperties(entry)

@@ -42,8 +42,9 @@ virtio1: local-lvm:vm-100-disk-1,discard=on,iothread=1,serial=DATA%2D1
     expect(read(config, ['efidisk0', 'scsi0', 'tpmstate0-backup', 'virtio1'])).toEqual({
       ...{ format: 'proxmox', name: 'Shop', description: 'Café server\nOwner: sales', labels: { prod: '', web: '' } },
       ...{ cpus: 6, memoryBytes: 4_096 * MIB, isWindows: true, arch: 'x86_64', chipset: 'q35' },
+      ...{ isOsGuessed: false, lacksAhciDriver: false },
       ...{ firmware: 'uefi', secureBoot: true, tpm: true, smbiosUuid: '5a1b2c3d-0000-4000-8000-000000000001' },
-      settings: { startOrder: 3, startDelay: 30, deletionProtection: true },
+      settings: { clock: 'local', startOrder: 3, startDelay: 30, deletionProtection: true },
       firmwareParts: { firmwareVars: 'drive-efidisk0', tpmState: 'drive-tpmstate0-backup' },
       disks: [
         {
@@ -95,6 +96,57 @@ virtio1: local-lvm:vm-100-disk-1,discard=on,iothread=1,serial=DATA%2D1
 
   it('says what replaces the start at boot', () => {
     expect(read(`onboot: 1\n${DISK}`).notes).toEqual([expect.stringContaining('After a host reboot')]);
+  });
+
+  it.each([
+    ['', { clock: 'utc', startOrder: 1_000 }, 0],
+    ['localtime: 1\nstartup: 200', { clock: 'local', startOrder: 200 }, 0],
+    ['ostype: win10\nlocaltime: 0\nstartup: order=5000,up=900', { clock: 'utc', startOrder: 999, startDelay: 600 }, 2],
+    ['startdate: 2011-03-04', { clock: 'utc' }, 1],
+    ['args: -global scsi-hd.logical_block_size=4k', {}, 1],
+  ])('keeps the clock and the start order of %j, or says what changes', (config, settings, notes) => {
+    expect(read(`${DISK}${config}`)).toMatchObject({ settings, notes: { length: notes } });
+  });
+
+  it.each([
+    ['pc', ['QM00002', 'QM00007']],
+    ['q35', ['QM00005', 'QM00015']],
+  ])('gives IDE and SATA disks on %s the serial numbers that QEMU has derived', (type, serials) => {
+    const { disks } = read(`machine: ${type}\nide1: a:b,wwn=0x5000C500A1B2C3D5\nsata1: a:c`, ['ide1', 'sata1']);
+    expect(disks.map(({ serial }) => serial)).toEqual(serials);
+    expect(disks[0]?.wwn).toBe('5000c500a1b2c3d5');
+  });
+
+  it('replaces a data disk that is excluded from backups with an empty disk, and reads a trunk', () => {
+    const vm = read(`${DISK}scsi1: a:b,backup=0,size=3G\nnet0: virtio,bridge=vmbr0,tag=5,trunks=7;20-29`);
+    expect(vm.disks[1]).toMatchObject({ part: null, capacityBytes: 3_072 * MIB, backup: false });
+    expect(vm).toMatchObject({
+      nics: [{ vlan: 5, trunks: '7,20-29' }],
+      omitted: [],
+      notes: [expect.stringContaining('empty disk')],
+    });
+  });
+
+  describe('with cloud-init', () => {
+    const config = `${DISK}ide2: a:vm-100-cloudinit,media=cdrom\nnet3: virtio,bridge=vmbr0
+ipconfig3: ip=198.51.100.9/24,gw=198.51.100.1,ip6=auto\nnameserver: 198.51.100.2 2001:db8::53\nsearchdomain: example.org\n`;
+
+    it('converts the addresses', () => {
+      expect(read(config)).toMatchObject({
+        nics: [{ ipConfig: { name: 'eth3', ip: '198.51.100.9/24', gw: '198.51.100.1', ip6: 'auto' } }],
+        dns: { addresses: ['198.51.100.2', '2001:db8::53'], search: ['example.org'] },
+        omitted: ['ide2 (cloud-init drive)'],
+      });
+    });
+
+    it.each(['ostype: win11', 'cicustom: network=a:snippets/net.yaml', 'nameserver: ns1', 'ide2: none,media=cdrom'])(
+      'shows the addresses that it cannot convert with %s',
+      (line) => {
+        const vm = read(config + line);
+        expect(vm.nics[0]?.ipConfig).toBeUndefined();
+        expect(vm.omitted).toContain('ipconfig3 (cloud-init): ip=198.51.100.9/24,gw=198.51.100.1,ip6=auto');
+      },
+    );
   });
 
   it('reads the old syntax of the boot order', () => {

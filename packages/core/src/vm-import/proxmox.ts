@@ -3,7 +3,17 @@ import type { ExportedHardware } from '../api/vm-import';
 import { LabelKeySchema, MAX_LABELS } from '../resources/metadata';
 import { type ProxmoxConfig, parseProxmoxConfig } from './proxmox-config';
 import { FALSE, isOn, type ProxmoxSource, readProxmoxDevices, takeVolume } from './proxmox-devices';
-import { invalidSourceError, toBoundedList, toDescription, toSafeText, toUuid } from './source-text';
+import {
+  CLOCK_OFFSET_NOTE,
+  describeQemuArguments,
+  invalidSourceError,
+  LAST_START_ORDER,
+  toBoundedList,
+  toDescription,
+  toSafeText,
+  toStartSettings,
+  toUuid,
+} from './source-text';
 import type { VmaHeader } from './vma-header';
 
 const CONFIG_FILE = 'qemu-server.conf';
@@ -29,7 +39,7 @@ const readSize = (config: ProxmoxConfig) => {
   return { cpus, memoryBytes: memoryMib * 2 ** 20 };
 };
 
-const readPlatform = (config: ProxmoxConfig): Pick<ExportedHardware, 'arch' | 'chipset' | 'isWindows'> => {
+const readPlatform = (config: ProxmoxConfig): Pick<ExportedHardware, 'arch' | 'chipset'> => {
   // terminology-ignore: Proxmox VE names the key.
   const type = config.open('machine', 'type').take('type') ?? '';
   const arch = config.take('arch') ?? (type.startsWith('virt') ? 'aarch64' : 'x86_64');
@@ -39,8 +49,16 @@ const readPlatform = (config: ProxmoxConfig): Pick<ExportedHardware, 'arch' | 'c
       'Import an x86_64 or aarch64 VM.',
     );
   const x86Chipset = type.includes('q35') ? 'q35' : 'i440fx';
-  const isWindows = WINDOWS_TYPES.test(config.take('ostype') ?? '');
-  return { arch, chipset: arch === 'x86_64' ? x86Chipset : 'other', isWindows };
+  return { arch, chipset: arch === 'x86_64' ? x86Chipset : 'other' };
+};
+
+const readGuest = (config: ProxmoxConfig) => {
+  const type = config.take('ostype') ?? 'other';
+  return {
+    isWindows: WINDOWS_TYPES.test(type),
+    isOsGuessed: type === 'other',
+    lacksAhciDriver: /^(wxp|w2k|w2k3)$/.test(type),
+  };
 };
 
 const readFirmware = ({ config, devices }: ProxmoxSource) => {
@@ -77,26 +95,27 @@ const readTags = (config: ProxmoxConfig) => {
   };
 };
 
-const readSettings = (config: ProxmoxConfig): ExportedHardware['settings'] => {
+const readSettings = ({ config, notes }: ProxmoxSource, isWindows: boolean): ExportedHardware['settings'] => {
   const startup = config.open('startup', 'order');
-  // Quorate's default order is 100, and Proxmox VE starts the VMs without an order last.
-  const order = startup.take('order', /^(\d{1,3}|1000)$/);
-  const delay = startup.take('up', /^([1-5]?\d{1,2}|600)$/);
+  const localtime = config.take('localtime');
+  const isLocal = localtime === undefined ? isWindows : isOn(localtime);
+  if (config.get('startdate') !== config.take('startdate', /^now$/)) notes.push(CLOCK_OFFSET_NOTE);
   return {
-    ...(order !== undefined && { startOrder: Number(order) }),
-    ...(delay !== undefined && { startDelay: Number(delay) }),
+    clock: isLocal ? 'local' : 'utc',
+    // Proxmox VE starts the VMs without an order last.
+    startOrder: LAST_START_ORDER,
+    ...toStartSettings({ order: startup.take('order', /^\d{1,15}$/), delay: startup.take('up', /^\d{1,15}$/) }, notes),
     ...(isOn(config.take('protection')) && { deletionProtection: true }),
   };
 };
 
 /** Consumes the keys whose values describe what every VM in Quorate has. */
-const takeEquivalents = (config: ProxmoxConfig, isWindows: boolean): void => {
+const takeEquivalents = (config: ProxmoxConfig): void => {
   config.open('agent', 'enabled').take('enabled');
   config.take('serial0', /^socket$/);
   config.take('vga', /^(type=)?std$/);
   for (const key of ['numa', 'template']) config.take(key, FALSE);
   for (const key of ['acpi', 'kvm', 'tablet']) config.take(key, /^1$/);
-  config.take('localtime', isWindows ? /^1$/ : FALSE);
   // These keys describe the file and not the VM.
   for (const key of ['meta', 'digest', 'parent']) config.take(key);
 };
@@ -117,19 +136,23 @@ export const describeVma = ({ files, devices }: Pick<VmaHeader, 'files' | 'devic
   const smbiosUuid = toUuid(smbios.get('uuid') ?? '');
   if (smbiosUuid !== null) for (const name of ['uuid', 'base64']) smbios.take(name);
   const { labels, omittedTags } = readTags(config);
+  const guest = readGuest(config);
+  const platform = readPlatform(config);
   const vm = {
     format: 'proxmox' as const,
     name: toSafeText(config.take('name') ?? ''),
     description: toDescription(config.description, notes),
     labels,
     smbiosUuid,
-    settings: readSettings(config),
+    settings: readSettings(source, guest.isWindows),
     ...readSize(config),
-    ...readPlatform(config),
+    ...guest,
+    ...platform,
     ...readFirmware(source),
-    ...readProxmoxDevices(source),
+    ...readProxmoxDevices(source, { ...guest, ...platform }),
   };
-  takeEquivalents(config, vm.isWindows);
+  takeEquivalents(config);
+  notes.push(...describeQemuArguments(config.get('args') ?? ''));
   if (isOn(config.get('onboot')))
     notes.push('Quorate has no "onboot" setting. After a host reboot, the VMs that were running start again.');
   const parts = [...vm.disks.map(({ part }) => part), ...Object.values(vm.firmwareParts)];

@@ -59,9 +59,8 @@ export const DiskBusSchema = z.enum(['virtio', 'scsi', 'sata']);
 export const DiskSerialSchema = z
   .string()
   .regex(/^[\w.+ -]{1,36}$/, 'must be 1 to 36 letters, digits, spaces, "_", ".", "+" or "-"');
-/** The sector sizes of a disk (see `SECTOR_FORMATS`). */
+/** The sector sizes of a disk (see `SECTOR_FORMATS`). The default is `512n`. */
 export const SectorFormatSchema = z.enum(['512n', '512e', '4kn']);
-/** The World Wide Name of a SCSI or SATA disk. */
 export const WwnSchema = z.string().regex(/^[0-9a-f]{16}$/, 'must be 16 lowercase hexadecimal digits, without "0x"');
 export const NicModelSchema = z.enum(['virtio', 'e1000e', 'e1000', 'vmxnet3']);
 
@@ -86,7 +85,6 @@ export const VmDiskSchema = z.object({
   slot: z.number().int().min(0).lt(MAX_DISKS).optional(),
   /** Default: that of the VM's profile. */
   bus: DiskBusSchema.optional(),
-  /** Default: `512n`. */
   sectorFormat: SectorFormatSchema.optional(),
   wwn: WwnSchema.optional(),
   /** The serial number that the guest sees. Default: from the slot. */
@@ -97,14 +95,9 @@ export const VmDiskSchema = z.object({
 });
 export type VmDisk = z.infer<typeof VmDiskSchema>;
 export const SlottedDiskSchema = VmDiskSchema.required({ slot: true });
+const GUEST_FIELDS = { slot: true, bus: true, sectorFormat: true, wwn: true, serial: true } as const;
 /** The fields of a disk that its guest depends on. */
-export const GuestDiskSchema = SlottedDiskSchema.pick({
-  slot: true,
-  bus: true,
-  sectorFormat: true,
-  wwn: true,
-  serial: true,
-});
+export const GuestDiskSchema = SlottedDiskSchema.pick(GUEST_FIELDS);
 
 /** An ISO image in a CD drive. `volume` is the copy of the image in the VM's pool. */
 export const VmIsoSchema = z.object({ image: BoundedTextSchema, volume: VolumeSchema });

@@ -2,6 +2,7 @@
 
 import type { VmImportPlan } from '@quorate/core/api/vm-import';
 import type { VmTask } from '@quorate/core/api/vms';
+import { describeDiskHardware } from '@quorate/core/descriptions/vm-disks';
 import { Import } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { formatBytes, formatPlural } from '../../lib/format';
@@ -66,6 +67,7 @@ const Facts = ({ plan }: { readonly plan: VmImportPlan }) => {
     Firmware: join([plan.firmware?.toUpperCase(), plan.secureBoot && 'Secure Boot', plan.tpm && 'TPM 2.0']),
     'CPU model': plan.cpuModel,
     Profile: plan.profile,
+    Clock: plan.clock,
     'Boot order': join(plan.bootOrder ?? []),
     'Start order': plan.startOrder?.toString(),
     'Start delay': plan.startDelay ? `${plan.startDelay} s` : undefined,
@@ -97,7 +99,7 @@ const Devices = ({ plan: { disks, nics } }: { readonly plan: VmImportPlan }) => 
       columns={[
         { header: 'Source disk', cell: ({ from }) => from },
         { header: 'Size', cell: ({ sizeBytes }) => (sizeBytes === null ? 'Unknown' : formatBytes(sizeBytes)) },
-        { header: 'Bus', cell: ({ bus }) => bus },
+        { header: 'Bus', cell: (disk) => join([disk.bus, describeDiskHardware(disk)]) },
         { header: 'Serial number', cell: ({ serial }) => serial ?? 'New' },
       ]}
     />
@@ -111,7 +113,11 @@ const Devices = ({ plan: { disks, nics } }: { readonly plan: VmImportPlan }) => 
         getRowId={(_nic, index) => String(index)}
         columns={[
           { header: 'Source network', cell: ({ from }) => from },
-          { header: 'Network', cell: ({ network, vlan }) => join([network, vlan && `VLAN ${vlan}`]) },
+          {
+            header: 'Network',
+            cell: ({ network, vlan, trunks, linkDown }) =>
+              join([network, vlan && `VLAN ${vlan}`, trunks && `trunk ${trunks}`, linkDown && 'link down']),
+          },
           { header: 'Model', cell: ({ model }) => model },
           { header: 'MAC address', cell: ({ mac }) => mac ?? 'New' },
         ]}

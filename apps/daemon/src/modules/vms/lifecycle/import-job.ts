@@ -12,6 +12,7 @@ import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { LOCAL_POOL } from '@quorate/core/storage/pool-types';
 import { backupCalls } from '@quorate/core/vm-backups/backup-calls';
 import { describeImportResult, type VmImportState } from '@quorate/core/vms/import-confirmation';
+import { seedCalls } from '@quorate/core/vms/seed-calls';
 import type { VmDisk, VmSpec } from '@quorate/core/vms/vm';
 import {
   type CompressedStartSchema,
@@ -39,6 +40,8 @@ const PayloadSchema = z.object({
   bootTest: z.boolean(),
   /** False if the imported UEFI variables decide whether Secure Boot is on. */
   isSecureBootChosen: z.boolean(),
+  /** The network configuration of the VM's seed. Default: the one that Quorate generates. */
+  networkConfig: z.string().optional(),
   notes: z.array(z.string()),
 });
 export type ImportPayload = z.infer<typeof PayloadSchema>;
@@ -97,7 +100,7 @@ export const createImportTransfer = (deps: VmsDeps) => ({
 
 /** Has the node receive the parts, and returns the spec with the actual sizes of the disks. */
 const receiveParts = async (deps: VmsDeps, payload: ImportPayload, task: TaskContext): Promise<VmSpec> => {
-  const { parts } = payload;
+  const { parts, networkConfig = null } = payload;
   const { record, run, call } = task;
   const { node, spec } = record;
   const { project } = spec;
@@ -126,6 +129,8 @@ const receiveParts = async (deps: VmsDeps, payload: ImportPayload, task: TaskCon
       throw new AppError('POOL_UNUSABLE', { message: `cannot read the imported volume ${volume.name}` });
     disks.push({ ...disk, sizeBytes: virtualBytes });
   }
+  if (spec.seed !== null)
+    await call(seedCalls.create, { vm: spec, settings: { networkConfig }, hasExistingGuest: true });
   const actualSecureBoot = payload.isSecureBootChosen ? secureBoot : (received.secureBoot ?? secureBoot);
   const change = `Secure Boot is ${actualSecureBoot ? 'on' : 'off'}, as in the UEFI variables of the source.`;
   // After an earlier attempt has saved the spec, the spec no longer shows that Secure Boot has changed.

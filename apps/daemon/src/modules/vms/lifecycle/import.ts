@@ -9,6 +9,7 @@ import { getRequiredCapabilities } from '@quorate/core/placement/capabilities';
 import { isAllowed } from '@quorate/core/projects/project-limits';
 import { getPoolCapabilities, LOCAL_POOL } from '@quorate/core/storage/pool-types';
 import { describeCpuModel, planImportedHardware } from '@quorate/core/vm-import/plan';
+import { planImportedSeed } from '@quorate/core/vm-import/plan-seed';
 import { listFirmwareKinds, listMissingFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/vms/firmware';
 import type { PoolLocation, VmSpec } from '@quorate/core/vms/vm';
 import type { ImportPart, ImportTarget, PlannedPart } from '@quorate/core/vms/vm-import-calls';
@@ -131,15 +132,24 @@ const planVm = async (deps: VmsDeps, options: PlanVmImportInput & InProject, con
     capabilities: getRequiredCapabilities(settings),
   });
   const { fields, volume } = newVmIdentity(deps, { name, project }, context);
-  const disks = imported.disks.map(({ bus, serial }, index) => ({
+  const disks = imported.disks.map(({ bus, sectorFormat, wwn, serial, backup }, index) => ({
     volume: volume(pool, `disk${index}`, 'qcow2'),
     sizeBytes: planDiskBytes(options, index),
     image: null,
     bus,
+    sectorFormat,
+    wwn,
+    backup,
     ...(serial !== null && { serial }),
   }));
   validateDisks(settings, disks);
-  const planned: VmSpec = { ...fields, ...settings, cpus, memoryBytes, disks, iso: null, seed: null, nics, ha };
+  const seedPlan = planImportedSeed(hardware, imported.ipConfigs, nics);
+  const networkConfig = seedPlan?.networkConfig ?? undefined;
+  const seed = {
+    seed: seedPlan && volume(pool, 'seed', 'raw'),
+    ...(seedPlan && { cloudInit: { hasUserData: false, hasNetworkConfig: networkConfig !== undefined } }),
+  };
+  const planned: VmSpec = { ...fields, ...settings, ...seed, cpus, memoryBytes, disks, iso: null, nics, ha };
   const firmware = nameFirmwareVolumes(planned, listMissingFirmwareKinds(planned));
   const spec: VmSpec = { ...planned, ...firmware, imported: { isSourceOff: sourceIsOff } };
   // A preview must report the same errors as the import.
@@ -156,9 +166,9 @@ const planVm = async (deps: VmsDeps, options: PlanVmImportInput & InProject, con
     nics: imported.nics,
     labels,
     omitted: imported.omitted,
-    notes: [...imported.notes, ...describeCpuModel(hardware, settings.cpuModel)],
+    notes: [...imported.notes, ...(seedPlan?.notes ?? []), ...describeCpuModel(hardware, settings.cpuModel)],
   };
-  return { spec, plan, allocationGuard: cluster.inventory.allocationGuard };
+  return { spec, plan, networkConfig, allocationGuard: cluster.inventory.allocationGuard };
 };
 
 const planTask = async (
@@ -166,11 +176,12 @@ const planTask = async (
   input: ImportVmInput & InProject,
   context: RequestContext,
 ): Promise<TaskPlan> => {
-  const { spec, plan, allocationGuard } = await planVm(deps, input, context);
+  const { spec, plan, networkConfig, allocationGuard } = await planVm(deps, input, context);
   const payload: ImportPayload = {
     parts: planParts(input, spec),
     resumeKey: input.resumeKey ?? null,
     bootTest: input.bootTest,
+    networkConfig,
     isSecureBootChosen: input.secureBoot !== undefined,
     notes: [...plan.omitted.map((entry) => `Not carried over: ${entry}`), ...plan.notes],
   };
