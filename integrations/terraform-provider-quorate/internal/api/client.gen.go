@@ -57,14 +57,17 @@ type DiskLimitsRequest struct {
 
 // DiskRequest defines model for DiskRequest.
 type DiskRequest struct {
-	Bus      *string            `json:"bus,omitempty"`
-	Detached *bool              `json:"detached,omitempty"`
-	Image    *string            `json:"image,omitempty"`
-	Limits   *DiskLimitsRequest `json:"limits,omitempty"`
-	Pool     *string            `json:"pool,omitempty"`
-	Serial   *string            `json:"serial,omitempty"`
-	Size     *string            `json:"size,omitempty"`
-	Slot     *int64             `json:"slot,omitempty"`
+	Backup       *bool              `json:"backup,omitempty"`
+	Bus          *string            `json:"bus,omitempty"`
+	Detached     *bool              `json:"detached,omitempty"`
+	Image        *string            `json:"image,omitempty"`
+	Limits       *DiskLimitsRequest `json:"limits,omitempty"`
+	Pool         *string            `json:"pool,omitempty"`
+	SectorFormat *string            `json:"sectorFormat,omitempty"`
+	Serial       *string            `json:"serial,omitempty"`
+	Size         *string            `json:"size,omitempty"`
+	Slot         *int64             `json:"slot,omitempty"`
+	Wwn          *string            `json:"wwn,omitempty"`
 }
 
 // ForwardRequest defines model for ForwardRequest.
@@ -370,32 +373,36 @@ type NetworkStatus struct {
 
 // NicRequest defines model for NicRequest.
 type NicRequest struct {
-	Address          *string                  `json:"address,omitempty"`
-	AllowedAddresses *[]string                `json:"allowedAddresses,omitempty"`
-	AntiSpoofing     *bool                    `json:"antiSpoofing,omitempty"`
-	DefaultRoute     *bool                    `json:"defaultRoute,omitempty"`
-	Forwards         *[]ForwardRequest        `json:"forwards,omitempty"`
-	Mac              *string                  `json:"mac,omitempty"`
-	Model            *string                  `json:"model,omitempty"`
-	Network          string                   `json:"network"`
-	RateLimitMbps    nullable.Nullable[int64] `json:"rateLimitMbps,omitempty"`
-	SecurityGroups   *bool                    `json:"securityGroups,omitempty"`
-	Vlan             nullable.Nullable[int64] `json:"vlan,omitempty"`
+	Address          *string                   `json:"address,omitempty"`
+	AllowedAddresses *[]string                 `json:"allowedAddresses,omitempty"`
+	AntiSpoofing     *bool                     `json:"antiSpoofing,omitempty"`
+	DefaultRoute     *bool                     `json:"defaultRoute,omitempty"`
+	Forwards         *[]ForwardRequest         `json:"forwards,omitempty"`
+	LinkDown         *bool                     `json:"linkDown,omitempty"`
+	Mac              *string                   `json:"mac,omitempty"`
+	Model            *string                   `json:"model,omitempty"`
+	Network          string                    `json:"network"`
+	RateLimitMbps    nullable.Nullable[int64]  `json:"rateLimitMbps,omitempty"`
+	SecurityGroups   *bool                     `json:"securityGroups,omitempty"`
+	Trunks           nullable.Nullable[string] `json:"trunks,omitempty"`
+	Vlan             nullable.Nullable[int64]  `json:"vlan,omitempty"`
 }
 
 // NicUpdate defines model for NicUpdate.
 type NicUpdate struct {
-	Address          *string                  `json:"address,omitempty"`
-	AllowedAddresses *[]string                `json:"allowedAddresses,omitempty"`
-	AntiSpoofing     *bool                    `json:"antiSpoofing,omitempty"`
-	DefaultRoute     *bool                    `json:"defaultRoute,omitempty"`
-	Forwards         *[]ForwardRequest        `json:"forwards,omitempty"`
-	Mac              *string                  `json:"mac,omitempty"`
-	Model            *string                  `json:"model,omitempty"`
-	Network          string                   `json:"network"`
-	RateLimitMbps    nullable.Nullable[int64] `json:"rateLimitMbps,omitempty"`
-	SecurityGroups   *bool                    `json:"securityGroups,omitempty"`
-	Vlan             nullable.Nullable[int64] `json:"vlan,omitempty"`
+	Address          *string                   `json:"address,omitempty"`
+	AllowedAddresses *[]string                 `json:"allowedAddresses,omitempty"`
+	AntiSpoofing     *bool                     `json:"antiSpoofing,omitempty"`
+	DefaultRoute     *bool                     `json:"defaultRoute,omitempty"`
+	Forwards         *[]ForwardRequest         `json:"forwards,omitempty"`
+	LinkDown         *bool                     `json:"linkDown,omitempty"`
+	Mac              *string                   `json:"mac,omitempty"`
+	Model            *string                   `json:"model,omitempty"`
+	Network          string                    `json:"network"`
+	RateLimitMbps    nullable.Nullable[int64]  `json:"rateLimitMbps,omitempty"`
+	SecurityGroups   *bool                     `json:"securityGroups,omitempty"`
+	Trunks           nullable.Nullable[string] `json:"trunks,omitempty"`
+	Vlan             nullable.Nullable[int64]  `json:"vlan,omitempty"`
 }
 
 // PlacementRequest defines model for PlacementRequest.
@@ -585,15 +592,18 @@ type VmDeviceRequest struct {
 
 // VmDisk defines model for VmDisk.
 type VmDisk struct {
-	Bus       string                    `json:"bus"`
-	Image     nullable.Nullable[string] `json:"image"`
-	IsPending bool                      `json:"isPending"`
-	Limits    *DiskLimits               `json:"limits,omitempty"`
-	Pool      string                    `json:"pool"`
-	Serial    *string                   `json:"serial,omitempty"`
-	SizeBytes int64                     `json:"sizeBytes"`
-	Slot      int64                     `json:"slot"`
-	Volume    string                    `json:"volume"`
+	Backup       *bool                     `json:"backup,omitempty"`
+	Bus          string                    `json:"bus"`
+	Image        nullable.Nullable[string] `json:"image"`
+	IsPending    bool                      `json:"isPending"`
+	Limits       *DiskLimits               `json:"limits,omitempty"`
+	Pool         string                    `json:"pool"`
+	SectorFormat *string                   `json:"sectorFormat,omitempty"`
+	Serial       *string                   `json:"serial,omitempty"`
+	SizeBytes    int64                     `json:"sizeBytes"`
+	Slot         int64                     `json:"slot"`
+	Volume       string                    `json:"volume"`
+	Wwn          *string                   `json:"wwn,omitempty"`
 }
 
 // VmNic defines model for VmNic.
@@ -615,12 +625,14 @@ type VmNic struct {
 	GuestAddresses  []string `json:"guestAddresses"`
 	HasDefaultRoute *bool    `json:"hasDefaultRoute,omitempty"`
 	Ipv6Address     *string  `json:"ipv6Address,omitempty"`
+	LinkDown        *bool    `json:"linkDown,omitempty"`
 	Mac             string   `json:"mac"`
 	Model           string   `json:"model"`
 	Network         string   `json:"network"`
 	RateLimitMbps   *int64   `json:"rateLimitMbps,omitempty"`
 	SecurityGroups  *bool    `json:"securityGroups,omitempty"`
 	Slot            int64    `json:"slot"`
+	Trunks          *string  `json:"trunks,omitempty"`
 	Vlan            *int64   `json:"vlan,omitempty"`
 }
 
@@ -628,6 +640,7 @@ type VmNic struct {
 type VmSpec struct {
 	Arch      *string   `json:"arch,omitempty"`
 	BootOrder *[]string `json:"bootOrder,omitempty"`
+	Clock     *string   `json:"clock,omitempty"`
 	CloudInit *struct {
 		User string `json:"user"`
 	} `json:"cloudInit,omitempty"`
@@ -636,6 +649,7 @@ type VmSpec struct {
 	DeletionProtection *bool       `json:"deletionProtection,omitempty"`
 	Devices            *[]VmDevice `json:"devices,omitempty"`
 	Disks              []struct {
+		Backup   *bool   `json:"backup,omitempty"`
 		Bus      *string `json:"bus,omitempty"`
 		Detached *bool   `json:"detached,omitempty"`
 		Image    *string `json:"image,omitempty"`
@@ -643,10 +657,12 @@ type VmSpec struct {
 			BytesPerSecond *string `json:"bytesPerSecond,omitempty"`
 			Iops           *int64  `json:"iops,omitempty"`
 		} `json:"limits,omitempty"`
-		Pool   string  `json:"pool"`
-		Serial *string `json:"serial,omitempty"`
-		Size   string  `json:"size"`
-		Slot   int64   `json:"slot"`
+		Pool         string  `json:"pool"`
+		SectorFormat *string `json:"sectorFormat,omitempty"`
+		Serial       *string `json:"serial,omitempty"`
+		Size         string  `json:"size"`
+		Slot         int64   `json:"slot"`
+		Wwn          *string `json:"wwn,omitempty"`
 	} `json:"disks"`
 	Emulate         *bool   `json:"emulate,omitempty"`
 	Firmware        *string `json:"firmware,omitempty"`
@@ -668,12 +684,14 @@ type VmSpec struct {
 			HostPort      int64   `json:"hostPort"`
 			Protocol      string  `json:"protocol"`
 		} `json:"forwards,omitempty"`
-		Mac            *string                  `json:"mac,omitempty"`
-		Model          *string                  `json:"model,omitempty"`
-		Network        string                   `json:"network"`
-		RateLimitMbps  nullable.Nullable[int64] `json:"rateLimitMbps,omitempty"`
-		SecurityGroups *bool                    `json:"securityGroups,omitempty"`
-		Vlan           nullable.Nullable[int64] `json:"vlan,omitempty"`
+		LinkDown       *bool                     `json:"linkDown,omitempty"`
+		Mac            *string                   `json:"mac,omitempty"`
+		Model          *string                   `json:"model,omitempty"`
+		Network        string                    `json:"network"`
+		RateLimitMbps  nullable.Nullable[int64]  `json:"rateLimitMbps,omitempty"`
+		SecurityGroups *bool                     `json:"securityGroups,omitempty"`
+		Trunks         nullable.Nullable[string] `json:"trunks,omitempty"`
+		Vlan           nullable.Nullable[int64]  `json:"vlan,omitempty"`
 	} `json:"nics"`
 	OnPanic   *string `json:"onPanic,omitempty"`
 	Placement *struct {
@@ -698,6 +716,7 @@ type VmSpec struct {
 type VmSpecRequest struct {
 	Arch               *string            `json:"arch,omitempty"`
 	BootOrder          *[]string          `json:"bootOrder,omitempty"`
+	Clock              *string            `json:"clock,omitempty"`
 	CloudInit          *CloudInitRequest  `json:"cloudInit,omitempty"`
 	CpuModel           *string            `json:"cpuModel,omitempty"`
 	Cpus               *int64             `json:"cpus,omitempty"`
@@ -737,6 +756,7 @@ type VmSpecRequest struct {
 type VmSpecUpdate struct {
 	Arch               *string                   `json:"arch,omitempty"`
 	BootOrder          *[]string                 `json:"bootOrder,omitempty"`
+	Clock              *string                   `json:"clock,omitempty"`
 	CpuModel           *string                   `json:"cpuModel,omitempty"`
 	Cpus               *int64                    `json:"cpus,omitempty"`
 	DeletionProtection *bool                     `json:"deletionProtection,omitempty"`
@@ -820,6 +840,7 @@ type VmStatus struct {
 	Running *struct {
 		Arch               *string   `json:"arch,omitempty"`
 		BootOrder          *[]string `json:"bootOrder,omitempty"`
+		Clock              *string   `json:"clock,omitempty"`
 		CpuModel           *string   `json:"cpuModel,omitempty"`
 		Cpus               int64     `json:"cpus"`
 		DeletionProtection *bool     `json:"deletionProtection,omitempty"`
@@ -843,9 +864,11 @@ type VmStatus struct {
 	Snapshots []struct {
 		CreatedAt string `json:"createdAt"`
 		Disks     []struct {
-			Bus    string  `json:"bus"`
-			Serial *string `json:"serial,omitempty"`
-			Slot   int64   `json:"slot"`
+			Bus          string  `json:"bus"`
+			SectorFormat *string `json:"sectorFormat,omitempty"`
+			Serial       *string `json:"serial,omitempty"`
+			Slot         int64   `json:"slot"`
+			Wwn          *string `json:"wwn,omitempty"`
 		} `json:"disks"`
 		HasMemory bool `json:"hasMemory"`
 		Memory    *struct {
@@ -855,15 +878,17 @@ type VmStatus struct {
 			MachineType     string                    `json:"machineType"`
 			NetworkBackend  string                    `json:"networkBackend"`
 			Nics            []struct {
-				Address nullable.Nullable[string] `json:"address"`
-				Mac     string                    `json:"mac"`
-				Model   *string                   `json:"model,omitempty"`
-				Mtu     *int64                    `json:"mtu,omitempty"`
-				Slot    *int64                    `json:"slot,omitempty"`
+				Address  nullable.Nullable[string] `json:"address"`
+				LinkDown *bool                     `json:"linkDown,omitempty"`
+				Mac      string                    `json:"mac"`
+				Model    *string                   `json:"model,omitempty"`
+				Mtu      *int64                    `json:"mtu,omitempty"`
+				Slot     *int64                    `json:"slot,omitempty"`
 			} `json:"nics"`
 			Settings struct {
 				Arch               *string   `json:"arch,omitempty"`
 				BootOrder          *[]string `json:"bootOrder,omitempty"`
+				Clock              *string   `json:"clock,omitempty"`
 				CpuModel           *string   `json:"cpuModel,omitempty"`
 				DeletionProtection *bool     `json:"deletionProtection,omitempty"`
 				Emulate            *bool     `json:"emulate,omitempty"`
@@ -1165,18 +1190,21 @@ type VmsUpdateJSONBody struct {
 	Kind       *string         `json:"kind,omitempty"`
 	Metadata   *MetadataUpdate `json:"metadata,omitempty"`
 	RemoveNic  *int64          `json:"removeNic,omitempty"`
+	Revert     *bool           `json:"revert,omitempty"`
 	SetNic     *struct {
-		Address          *string                  `json:"address,omitempty"`
-		AllowedAddresses *[]string                `json:"allowedAddresses,omitempty"`
-		AntiSpoofing     *bool                    `json:"antiSpoofing,omitempty"`
-		DefaultRoute     *bool                    `json:"defaultRoute,omitempty"`
-		Forwards         *[]ForwardRequest        `json:"forwards,omitempty"`
-		Model            *string                  `json:"model,omitempty"`
-		Network          *string                  `json:"network,omitempty"`
-		RateLimitMbps    nullable.Nullable[int64] `json:"rateLimitMbps,omitempty"`
-		SecurityGroups   *bool                    `json:"securityGroups,omitempty"`
-		Slot             int64                    `json:"slot"`
-		Vlan             nullable.Nullable[int64] `json:"vlan,omitempty"`
+		Address          *string                   `json:"address,omitempty"`
+		AllowedAddresses *[]string                 `json:"allowedAddresses,omitempty"`
+		AntiSpoofing     *bool                     `json:"antiSpoofing,omitempty"`
+		DefaultRoute     *bool                     `json:"defaultRoute,omitempty"`
+		Forwards         *[]ForwardRequest         `json:"forwards,omitempty"`
+		LinkDown         *bool                     `json:"linkDown,omitempty"`
+		Model            *string                   `json:"model,omitempty"`
+		Network          *string                   `json:"network,omitempty"`
+		RateLimitMbps    nullable.Nullable[int64]  `json:"rateLimitMbps,omitempty"`
+		SecurityGroups   *bool                     `json:"securityGroups,omitempty"`
+		Slot             int64                     `json:"slot"`
+		Trunks           nullable.Nullable[string] `json:"trunks,omitempty"`
+		Vlan             nullable.Nullable[int64]  `json:"vlan,omitempty"`
 	} `json:"setNic,omitempty"`
 	Spec     *VmSpecUpdate `json:"spec,omitempty"`
 	Status   any           `json:"status,omitempty"`
@@ -1224,15 +1252,18 @@ type VmsCheckCloudInitParams struct {
 
 // VmsAddDiskJSONBody defines body for VmsAddDisk for application/json ContentType.
 type VmsAddDiskJSONBody struct {
-	Bus       *string     `json:"bus,omitempty"`
-	Confirm   *string     `json:"confirm,omitempty"`
-	Image     *string     `json:"image,omitempty"`
-	Limits    *DiskLimits `json:"limits,omitempty"`
-	Pool      *string     `json:"pool,omitempty"`
-	Replace   *bool       `json:"replace,omitempty"`
-	Serial    *string     `json:"serial,omitempty"`
-	SizeBytes *int64      `json:"sizeBytes,omitempty"`
-	Slot      *int64      `json:"slot,omitempty"`
+	Backup       *bool       `json:"backup,omitempty"`
+	Bus          *string     `json:"bus,omitempty"`
+	Confirm      *string     `json:"confirm,omitempty"`
+	Image        *string     `json:"image,omitempty"`
+	Limits       *DiskLimits `json:"limits,omitempty"`
+	Pool         *string     `json:"pool,omitempty"`
+	Replace      *bool       `json:"replace,omitempty"`
+	SectorFormat *string     `json:"sectorFormat,omitempty"`
+	Serial       *string     `json:"serial,omitempty"`
+	SizeBytes    *int64      `json:"sizeBytes,omitempty"`
+	Slot         *int64      `json:"slot,omitempty"`
+	Wwn          *string     `json:"wwn,omitempty"`
 }
 
 // VmsAddDiskParams defines parameters for VmsAddDisk.
@@ -1243,10 +1274,13 @@ type VmsAddDiskParams struct {
 
 // VmsEditDiskJSONBody defines body for VmsEditDisk for application/json ContentType.
 type VmsEditDiskJSONBody struct {
-	Bus            *string                  `json:"bus,omitempty"`
-	BytesPerSecond nullable.Nullable[int64] `json:"bytesPerSecond,omitempty"`
-	Iops           nullable.Nullable[int64] `json:"iops,omitempty"`
-	Serial         *string                  `json:"serial,omitempty"`
+	Backup         *bool                     `json:"backup,omitempty"`
+	Bus            *string                   `json:"bus,omitempty"`
+	BytesPerSecond nullable.Nullable[int64]  `json:"bytesPerSecond,omitempty"`
+	Iops           nullable.Nullable[int64]  `json:"iops,omitempty"`
+	SectorFormat   *string                   `json:"sectorFormat,omitempty"`
+	Serial         *string                   `json:"serial,omitempty"`
+	Wwn            nullable.Nullable[string] `json:"wwn,omitempty"`
 }
 
 // VmsEditDiskParams defines parameters for VmsEditDisk.
