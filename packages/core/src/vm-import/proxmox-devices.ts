@@ -168,7 +168,7 @@ const readCloudInit = ({ config, notes }: ProxmoxSource, nicKeys: readonly strin
   const dns = ExportedDnsSchema.safeParse({ addresses: split('nameserver'), search: split('searchdomain') }).data;
   const obstacle = [
     /\bnetwork=/.test(config.get('cicustom') ?? '') && 'a snippet that is not in the backup replaces them',
-    configured.length === 0 && 'no NIC has any',
+    configured.length === 0 && 'no NIC has an ipconfig setting',
     isWindows && 'Cloudbase-Init would set up the guest again',
     (dns === undefined || ipConfigs.includes(undefined)) && 'a value is not valid',
   ].find((reason) => reason !== false);
