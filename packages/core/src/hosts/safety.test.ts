@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { evaluateHostSafety, type HostSafetyView } from './safety';
+import type { OtherArray } from './disks';
+import { evaluateHostSafety, findHostWarnings, type HostSafetyView } from './safety';
 
 const voter = (name: string, index: number) =>
   ({ name, role: 'voter', phase: 'ready', peerUrls: [`https://10.0.0.${index + 1}:2380`] }) as const satisfies object;
@@ -44,4 +45,17 @@ describe('evaluateHostSafety', () => {
     expect(evaluate({ drain, nodes }).blockers).toHaveLength(1);
     expect(evaluate({ drain, nodes, isOnline: false }).blockers).toEqual([]);
   });
+});
+
+it('warns about the system mirror and about each other array in use that has lost a disk', () => {
+  const pool: OtherArray = { name: 'rpool', kind: 'zfs', state: 'degraded', members: [], isInUse: true };
+  const warnings = findHostWarnings({
+    ...{ problem: null, disks: [], mounts: [] },
+    systemMirror: { state: 'rebuilding', members: [], isReplaceable: true },
+    otherArrays: [pool, { ...pool, state: 'healthy' }, { ...pool, isInUse: false }],
+  });
+  expect(warnings).toEqual([
+    expect.stringContaining('The system mirror is rebuilding.'),
+    expect.stringContaining('RAID array rpool is degraded.'),
+  ]);
 });

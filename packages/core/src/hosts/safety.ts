@@ -6,7 +6,7 @@ import { findRestartingOperations, type Safety } from '../health/safety';
 import type { NodeInfo } from '../nodes/node';
 import { pluralize } from '../text/format';
 import type { PlannedMigration } from '../vms/downtime';
-import type { DisksReport } from './disks';
+import { type DisksReport, listDegradedMirrors } from './disks';
 
 export type HostSafetyView = {
   readonly name: string;
@@ -40,13 +40,20 @@ export const evaluateHostSafety = (view: HostSafetyView): HostSafety => {
   return { blockers: [...quorumBlockers, ...findStorageBlockers(view), ...findVmBlockers(view)], losesQuorum };
 };
 
-/** A degraded system mirror is no blocker, because the host may have to go down for the replacement of its disk. */
-export const findHostWarnings = ({ systemMirror }: Pick<DisksReport, 'systemMirror'>): string[] => {
-  if (systemMirror === undefined || systemMirror.state === 'healthy' || systemMirror.state === 'syncing') return [];
-  return systemMirror.state === 'rebuilding'
-    ? ['The system mirror is rebuilding. The host may not boot from the new disk until the copy is complete.']
-    : [`The system mirror is ${systemMirror.state}. The host may not boot again if its remaining disk has a fault.`];
-};
+/**
+ * A degraded array is no blocker, because the host may have to go down for the replacement of its disk. The report does
+ * not show which of the other arrays the host needs for booting, so each one in use causes a warning.
+ */
+export const findHostWarnings = (report: DisksReport): string[] =>
+  listDegradedMirrors(report)
+    .filter(({ pool }) => pool === null)
+    .map(({ array, state }) => {
+      if (array !== undefined)
+        return `RAID array ${array} is ${state}. The host may not boot again if it needs this array.`;
+      return state === 'rebuilding'
+        ? 'The system mirror is rebuilding. The host may not boot from the new disk until the copy is complete.'
+        : `The system mirror is ${state}. The host may not boot again if its remaining disk has a fault.`;
+    });
 
 const listNames = (items: readonly { readonly name: string }[]): string => {
   const names = items.slice(0, MAX_NAMED).map(({ name }) => name);

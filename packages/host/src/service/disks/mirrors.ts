@@ -53,8 +53,8 @@ const readArray = async (directory: string, path: string): Promise<MdArray> => {
       isBeingReplaced: flags.includes('want_replacement'),
     });
   }
-  // An array that was reduced to one disk has no redundancy.
-  const slots = Math.max(2, Number.parseInt(await read('raid_disks'), 10) || 0);
+  // An array that was reduced to one disk has no redundancy. During a reshape, the file has the new and the old number.
+  const slots = Math.max(2, ...((await read('raid_disks')).match(/\d+/g) ?? []).map(Number));
   const state = toState({ arrayState: await read('array_state'), action, members, slots });
   const level = await read('level');
   const metadata = await read('metadata_version');

@@ -26,7 +26,7 @@ const toSysfs = (level: string, flags: readonly string[], files: Files = {}): Fi
   ...files,
 });
 
-const observe = async (disks: Device[], files: Files, { pools = [] as string[], dmStatus = '' } = {}) => {
+const observe = async (disks: Device[], files: Files, { pools = [] as string[], output = '' } = {}) => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-sys-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   mkdirSync(join(root, 'sys/block'), { recursive: true });
@@ -36,7 +36,7 @@ const observe = async (disks: Device[], files: Files, { pools = [] as string[], 
   }
   const arrays = await listArrays(join(root, 'sys/block'));
   const storage = { disks: identifyDisks(disks), arrays, hasBootloaderProgram: false };
-  const others = await listOtherArrays(storage, pools, { root, runProgram: async () => dmStatus });
+  const others = await listOtherArrays(storage, pools, { root, runProgram: async () => output });
   return { system: describeSystemMirror(storage), others };
 };
 
@@ -60,6 +60,7 @@ describe('an md array', () => {
     ['degraded', 'raid1', ['in_sync'], { raid_disks: '1' }],
     ['rebuilding', 'raid6', [...three, 'spare'], { sync_action: 'recover' }],
     ['syncing', 'raid5', four, { sync_action: 'reshape', raid_disks: '4 (3)' }],
+    ['degraded', 'raid5', [...three, 'faulty'], { sync_action: 'reshape', raid_disks: '3 (4)' }],
     ['inactive', 'raid5', ['in_sync', 'in_sync'], { array_state: 'broken' }],
   ])('is %s as %s with %j, below the system or a pool', async (state, kind, flags, files) => {
     const sysfs = toSysfs(kind, flags, files);
@@ -110,8 +111,18 @@ it.each([
 ])('reports an LVM volume as %s for the status "%s"', async (state, status) => {
   const volume = device({ name: '/dev/mapper/vg-root', type: 'lvm', mountpoints: ['/'] });
   const disks = toDisks(2, device({ name: '/dev/mapper/vg-root_rimage_0', type: 'lvm', children: [volume] }));
-  const { others } = await observe(disks, {}, { dmStatus: `vg-root_rimage_0: 0 64 linear\nvg-root: 0 64 ${status}\n` });
+  const { others } = await observe(disks, {}, { output: `vg-root_rimage_0: 0 64 linear\nvg-root: 0 64 ${status}\n` });
   expect(others).toEqual([{ name: 'vg-root', kind: 'lvm', state, members: [], isInUse: true }]);
+});
+
+it.each([
+  ['healthy', "pool 'a' is healthy"],
+  ['rebuilding', '  scan: resilver in progress since Monday\n\t  sdb  ONLINE  0 0 0  (resilvering)'],
+  ['degraded', '\t  sda  ONLINE  0 0 0\n\t  sdb  UNAVAIL  0 0 0  corrupted data'],
+  ['unknown', '\t  sda  ONLINE  0 0 6\nerrors: 3 data errors'],
+])('reports an online ZFS pool as %s for the status %j', async (state, output) => {
+  const { others } = await observe([], { 'proc/spl/kstat/zfs/a/state': 'ONLINE' }, { output });
+  expect(others).toMatchObject([{ state }]);
 });
 
 it('reports ZFS pools, and Btrfs file systems with several disks', async () => {
@@ -127,6 +138,6 @@ it('reports ZFS pools, and Btrfs file systems with several disks', async () => {
     ...inDirectory('sys/fs/btrfs', { 'f/devinfo/1/missing': '0', 'features/raid56': '0' }),
   });
   expect(others.map(({ name, state }) => `${name} ${state}`).join()).toBe(
-    'a healthy,b degraded,c unknown,d degraded,e unknown',
+    'a unknown,b degraded,c unknown,d degraded,e unknown',
   );
 });

@@ -8,9 +8,8 @@ import { findMember, type HostStorage, listSystemArrays } from './system-mirror'
 
 type State = OtherArray['state'];
 
-/** The states of zpoolconcepts(7). A pool that is `ONLINE` has all of its disks. */
+/** The states of zpoolconcepts(7), except for `ONLINE`. */
 const ZFS_STATES: Readonly<Record<string, State>> = {
-  ONLINE: 'healthy',
   DEGRADED: 'degraded',
   FAULTED: 'inactive',
   SUSPENDED: 'inactive',
@@ -48,8 +47,8 @@ export const listOtherArrays = async (
         isInUse: devices.some((device) => device.kname === path && holdsData(device)),
       };
     });
-  const others = [...(await listLvmArrays(devices, runProgram)), ...(await listZfs(root)), ...(await listBtrfs(root))];
-  return [...mdArrays, ...others].slice(0, MAX_ARRAYS);
+  const others = await Promise.all([listLvmArrays(devices, runProgram), listZfs(root, runProgram), listBtrfs(root)]);
+  return [...mdArrays, ...others.flat()].slice(0, MAX_ARRAYS);
 };
 
 /** `lsblk` shows no mount points for a ZFS pool, and those of Btrfs on only one of its devices. */
@@ -86,15 +85,24 @@ const listNames = async (directory: string): Promise<string[]> => (await readdir
 const readText = async (path: string): Promise<string> => (await readFile(path, 'utf8').catch(() => '')).trim();
 
 /** Each imported pool has a directory. The other entries are files. */
-const listZfs = async (root: string): Promise<OtherArray[]> => {
+const listZfs = async (root: string, runProgram: typeof run): Promise<OtherArray[]> => {
   const directory = `${root}/proc/spl/kstat/zfs`;
   const pools: OtherArray[] = [];
   for (const name of await listNames(directory)) {
-    const state = await readText(`${directory}/${name}/state`);
-    if (state !== '')
-      pools.push({ name, kind: 'zfs', state: ZFS_STATES[state] ?? 'unknown', members: [], isInUse: true });
+    const text = await readText(`${directory}/${name}/state`);
+    if (text === '') continue;
+    const state = text === 'ONLINE' ? await readOnlineState(name, runProgram) : (ZFS_STATES[text] ?? 'unknown');
+    pools.push({ name, kind: 'zfs', state, members: [], isInUse: true });
   }
   return pools;
+};
+
+/** A pool can be `ONLINE` while it resilvers, has corrupt data, or cannot use one of its disks. */
+const readOnlineState = async (pool: string, runProgram: typeof run): Promise<State> => {
+  const status = await runProgram('zpool', ['status', '-x', pool], { timeoutMs: 10_000 }).catch(() => '');
+  if (/^pool .* is healthy$/m.test(status)) return 'healthy';
+  if (status.includes('resilver in progress')) return 'rebuilding';
+  return / (DEGRADED|FAULTED|UNAVAIL|REMOVED) +\d/.test(status) ? 'degraded' : 'unknown';
 };
 
 /** Btrfs marks a disk as missing only when it is mounted without the disk, so it is never known to be healthy. */

@@ -19,6 +19,7 @@ const statistic = (value: number) => ({
 const nvme = (log: object) => ({ ...PASSED, nvme_smart_health_information_log: log });
 const sas = (errors: number) => ({
   ...PASSED,
+  scsi_transport_protocol: { name: 'SAS (SPL-4)' },
   scsi_grown_defect_list: 4,
   scsi_error_counter_log: { read: { total_uncorrected_errors: 0 }, verify: { total_uncorrected_errors: errors } },
 });
@@ -74,6 +75,14 @@ describe('the SMART status', () => {
     ['warning', 'media errors', nvme({ percentage_used: 2, media_errors: 1 })],
     ['passed', 'a used NVMe disk', nvme({ percentage_used: 89, media_errors: 0 })],
     ['unknown', 'the volume of a RAID controller', { ...PASSED, temperature: { current: 0 } }],
+    ['unknown', 'a volume with a temperature', { ...PASSED, temperature: { current: 31 } }],
+    ['unknown', 'a volume with counters', { ...sas(0), scsi_transport_protocol: { name: 'Fibre channel (FCP-2)' } }],
+    ['unknown', 'a volume with a SAS port', { ...PASSED, scsi_transport_protocol: { name: 'SAS (SPL-3)' } }],
+    ['unknown', 'a SATA boot mirror', ata('194 Temperature_Celsius 100 30', { model_name: 'M.2 Mirror VD' })],
+    ['unknown', 'an NVMe boot mirror', { ...nvme({ percentage_used: 0 }), model_name: 'Dell BOSS-N1' }],
+    ['failing', 'a volume that admits a failure', { smart_status: { passed: false }, model_name: 'RAID 5' }],
+    ['failing', 'a critical warning of NVMe', { ...nvme({ critical_warning: 8 }), smart_status: { passed: false } }],
+    ['warning', 'another name for media errors', ata('187 ECC_Uncorr_Error_Count 100 6')],
     ['unknown', 'a bridge without an assessment', ata('9 Power_On_Hours 99 10', { smart_status: undefined })],
     ['warning', 'problems behind that bridge', ata('198 Offline_Uncorrectable 99 4', { smart_status: undefined })],
     ['unknown', 'a disk that cannot be opened', { smartctl: { exit_status: 2 } }],

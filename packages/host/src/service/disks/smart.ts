@@ -17,9 +17,11 @@ const SELF_TEST_FAILED_BIT = 0x80;
 /** The warning comes before 100%, because many SATA disks stop counting at 99%. */
 const WORN_PERCENT = 90;
 
-const REALLOCATED = /^(Reallocated?_(Sector|Block|NAND_Blk)|Retired_Block|(New|Later)_Bad_Bl)/;
+/** These boot controllers present a RAID volume as a SATA or NVMe disk. */
+const RAID_VOLUME = /BOSS|NS204i|\bVD\b|RAID/i;
+const REALLOCATED = /^(Reallocated?_(Sector|Block|NAND_Blk)|Retired_Block|(New|Later|Grown)_Bad_Bl)/;
 const UNREADABLE = /^((Current_)?Pending_Sector|Offline_(Uncorrectable|Scan_UNC)|Uncorrectable_Sector)/;
-const MEDIA_ERRORS = /^(Reported_(Uncorrect|UE)|Uncorrectable_(Error|ECC)|Uncor_Read_Error|Total_Unc_)/;
+const MEDIA_ERRORS = /^(Reported_(Uncorrect|UE)|Uncorrectable_E|ECC_Uncorr|Lifetime_UECC|Uncor_Read_Error|Total_Unc_)/;
 const LIFE_LEFT = /Life(time)?_(Left|Remain)|Remaining_Life/;
 const LIFE_USED = /Life(time)?_Used/;
 /** smartctl also gives these names to the attributes 177 and 233 of an SSD that it does not know. */
@@ -42,6 +44,7 @@ const OutputSchema = z
   .object({
     smartctl: z.object({ exit_status: z.number().optional() }),
     model_family: z.string(),
+    model_name: z.string(),
     in_smartctl_database: z.boolean(),
     smart_status: z.object({ passed: z.boolean().optional() }),
     temperature: z.object({ current: z.number().optional() }),
@@ -52,6 +55,7 @@ const OutputSchema = z
       .partial(),
     nvme_smart_health_information_log: z.object({ percentage_used: z.number(), media_errors: z.number() }).partial(),
     endurance_used: z.object({ current_percent: z.number().optional() }),
+    scsi_transport_protocol: z.object({ name: z.string() }),
     scsi_grown_defect_list: z.number(),
     scsi_percentage_used_endurance_indicator: z.number(),
     scsi_error_counter_log: z.record(z.string(), z.object({ total_uncorrected_errors: z.number().optional() })),
@@ -68,7 +72,7 @@ export const UNKNOWN_SMART: Smart = {
   powerOnHours: null,
 };
 
-/** Evaluates the output of smartctl. A disk passes only with its own assessment and at least one measured value. */
+/** Evaluates the output of smartctl. Only a physical disk passes, and only with its own assessment. */
 export const parseSmart = (json: unknown): Smart => {
   const output = OutputSchema.safeParse(json).data ?? {};
   const attributes = output.ata_smart_attributes?.table ?? [];
@@ -89,9 +93,18 @@ export const parseSmart = (json: unknown): Smart => {
   if (isPassed === false || failed.some(({ flags }) => flags?.prefailure))
     return { status: 'failing', reasons, ...values };
   if (reasons.length > 0) return { status: 'warning', reasons, ...values };
-  // RAID controllers, USB bridges and hypervisors claim that a volume is healthy without asking a disk.
-  const isMeasured = attributes.length > 0 || Object.values(values).some((value) => value !== null);
-  return { status: isPassed && isMeasured ? 'passed' : 'unknown', reasons, ...values };
+  return { status: isPassed && isPhysicalDisk(output) ? 'passed' : 'unknown', reasons, ...values };
+};
+
+/**
+ * RAID controllers, USB bridges and storage servers claim that a volume is healthy without asking a disk. Some also
+ * invent a temperature and error counters, so a SCSI device must have a SAS port.
+ */
+const isPhysicalDisk = (output: Output): boolean => {
+  if (RAID_VOLUME.test(output.model_name ?? '')) return false;
+  if (output.ata_smart_attributes?.table?.length || output.nvme_smart_health_information_log) return true;
+  const counter = output.scsi_grown_defect_list ?? output.scsi_percentage_used_endurance_indicator;
+  return counter !== undefined && /^SAS/.test(output.scsi_transport_protocol?.name ?? '');
 };
 
 /**
