@@ -144,6 +144,7 @@ describe.skipIf(!existsSync(APT_GET))('with the real apt', () => {
   it.each([
     ['a default release', 'etc/apt/apt.conf.d/release', 'APT::Default-Release "main";'],
     ['a preferred source', 'etc/apt/preferences.d/main', 'Package: *\nPin: release a=main\nPin-Priority: 600\n'],
+    ['a low priority', 'etc/apt/preferences.d/low', 'Package: *\nPin: release a=security\nPin-Priority: 50\n'],
     ['a blocked package', 'etc/apt/preferences.d/ssl', 'Package: ssl\nPin: version *\nPin-Priority: -1\n'],
   ])('reports a security update that %s hides', async (_, path, text) => {
     const host = createRoot({ installed: ['ssl 1'], main: ['ssl 1'], security: ['ssl 2'], files: { [path]: text } });
@@ -152,6 +153,17 @@ describe.skipIf(!existsSync(APT_GET))('with the real apt', () => {
       summary: '1 kept back (1 security)',
       ssl: expect.stringContaining('pinned'),
     });
+  });
+
+  it('ignores the versions of a source with a low priority, unless apt would install them', async () => {
+    const host = createRoot({
+      installed: ['editor 1', `shell 1\n${HELD}`, `backported 2\n${HELD}`],
+      main: ['editor 2', 'shell 2'],
+      backports: ['backported 3'],
+      files: { 'etc/apt/preferences.d/low': 'Package: *\nPin: release a=main\nPin-Priority: 50\n' },
+    });
+    await host.runScript('refresh');
+    expect(await host.observe()).toEqual({ summary: '1 kept back', backported: 'kept back: held with apt-mark' });
   });
 
   it('calls a host up to date only while it has recent package lists', async () => {

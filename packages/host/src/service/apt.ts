@@ -13,6 +13,7 @@ import { type HostContext, runOrThrow } from './context';
 type Runner = Pick<HostContext, 'run'>;
 /** A kernel as `uname -r` names it, and the version of its package if that is known. */
 type Kernel = { readonly release: string; readonly version: string | undefined };
+type Source = { readonly name: string; readonly isSecurity: boolean; readonly priority: number };
 
 export const APT_GET = '/usr/bin/apt-get';
 /**
@@ -30,6 +31,7 @@ const WITHOUT_PINS = [
   'Dir::Etc::PreferencesParts=/dev/null',
   'APT::Default-Release=',
 ];
+const DEFAULT_PRIORITY = 500;
 const QUERY = { timeoutMs: 50_000, maxBytes: 16 * 2 ** 20 };
 /** apt takes about a second to explain one package. The reasons of the remaining packages stay unknown. */
 const EXPLAIN_FOR_MS = 20_000;
@@ -131,19 +133,24 @@ const isNewerKernel = async ({ run }: Runner, a: Kernel, b: Kernel): Promise<boo
   return compareNatural(a.release.replace(flavor, ''), b.release.replace(flavor, '')) > 0;
 };
 
-/** A package is kept back if it has a newer candidate, with or without the host's pins, that an update does not install. */
+/**
+ * A package is kept back if it has a newer candidate, with or without the host's pins, that an update does not install.
+ * A source with a low priority is only for selected packages, so its versions count only if they are security updates.
+ */
 const findUpdates = async (context: Runner, preferences: string) => {
   const query = (...command: [string, ...string[]]) => runOrThrow(context, command, QUERY);
   const withPins = `Dir::Etc::Preferences=${preferences}`;
   const pending = parseSimulation(await query(APT_GET, '--simulate', '-o', withPins, 'upgrade', '--with-new-pkgs'));
-  const sources = [...(await query('apt-cache', 'policy')).matchAll(/^ *-?\d+ (.+ Packages)$(?:\n +release .*)?/gm)];
-  const securitySources = sources.flatMap(([text, source = '']) => (/security/i.test(text) ? [source] : []));
-  const listCandidates = async (options: readonly string[]) => {
+  const sources = [
+    ...(await query('apt-cache', 'policy')).matchAll(/^ *(-?\d+) (.+ Packages)$(?:\n +release .*)?/gm),
+  ].map(([text, priority, name = '']) => ({ name, isSecurity: /security/i.test(text), priority: Number(priority) }));
+  const listCandidates = async (options: readonly string[], among: readonly Source[]) => {
     const args = [...options, 'APT::Get::Always-Include-Phased-Updates=true'].flatMap((option) => ['-o', option]);
-    return parsePolicy(await query('apt-cache', ...args, 'policy', '?upgradable'), securitySources);
+    return parsePolicy(await query('apt-cache', ...args, 'policy', '?upgradable'), among);
   };
-  const allowed = await listCandidates([withPins]);
-  const candidates = new Map([...(await listCandidates(WITHOUT_PINS)), ...allowed]);
+  const allowed = await listCandidates([withPins], sources);
+  const regularSources = sources.filter(({ isSecurity, priority }) => isSecurity || priority >= DEFAULT_PRIORITY);
+  const candidates = new Map([...(await listCandidates(WITHOUT_PINS, regularSources)), ...allowed]);
   for (const name of [...QUORATE_PACKAGES, ...pending.map((update) => update.name)]) candidates.delete(name);
   const held = candidates.size === 0 ? [] : (await query('apt-mark', 'showhold')).split('\n');
   const findReason = (name: string, isPhased: boolean): KeptBack['reason'] => {
@@ -157,13 +164,18 @@ const findUpdates = async (context: Runner, preferences: string) => {
   return { pending, keptBack, hasLists: sources.length > 0 };
 };
 
-/** Parses `apt-cache policy PACKAGES`. It lists the versions of each package with their sources, the latest first. */
-const parsePolicy = (output: string, securitySources: readonly string[]) => {
+/**
+ * Parses `apt-cache policy PACKAGES`, which lists the versions of each package with their sources, the latest first.
+ * Returns the packages that have a newer version in one of `sources`.
+ */
+const parsePolicy = (output: string, sources: readonly Source[]) => {
   const blocks = output.matchAll(/^(\S+):\n +Installed: (\S+)\n +Candidate: (\S+)\n([\s\S]*?)^ \*\*\* /gm);
   return new Map(
-    [...blocks].map(([, name = '', installedVersion = '', newVersion = '', newerVersions = '']) => {
-      const isSecurity = securitySources.some((source) => newerVersions.includes(source));
-      return [name, { name, installedVersion, newVersion, isSecurity, isPhased: newerVersions.includes('(phased ') }];
+    [...blocks].flatMap(([, name = '', installedVersion = '', newVersion = '', newerVersions = '']) => {
+      const offering = sources.filter((source) => newerVersions.includes(source.name));
+      const isSecurity = offering.some((source) => source.isSecurity);
+      const update = { name, installedVersion, newVersion, isSecurity, isPhased: newerVersions.includes('(phased ') };
+      return offering.length > 0 ? [[name, update] as const] : [];
     }),
   );
 };
