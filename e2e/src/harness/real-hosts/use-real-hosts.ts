@@ -4,6 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { HostSchema } from '@quorate/core/api/hosts';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { afterAll, afterEach } from 'vitest';
 import type { Cluster } from '../cluster';
@@ -112,6 +113,9 @@ const joinCluster = async (cluster: Cluster, host: EmulatedHost, { node, overlay
   // JSON is valid YAML.
   await host.run(script, { stdin: JSON.stringify({ node: { accel: 'kvm', ...node } }) });
   await createVmHelpers(replica).waitForNodeState(host.name, 'ready');
+  // The host service can start long after the agent on an emulated CPU.
+  const hasReport = async () => HostSchema.parse(await replica.query('hosts.get', { name: host.name })).report !== null;
+  await waitFor(hasReport, { description: `a report of ${host.name}`, timeoutMs: STEP_TIMEOUT_MS, everyMs: 2_000 });
   return toNode(host);
 };
 
