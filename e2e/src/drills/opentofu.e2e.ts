@@ -198,6 +198,22 @@ describe.runIf(hasOpenTofu() && hasQemu() && canRunOverlay())('OpenTofu', { time
     expect(await vms().vmStatus('vm')).toMatchObject({ state: 'running', isRestartNeeded: false });
   });
 
+  it('sets the clock, the identity of a disk, its exclusion from backups and the link state', async () => {
+    const { disks, nics } = vm;
+    const disk = { bus: 'scsi', sector_format: '4kn', wwn: '5000000000000001', backup: false };
+    await apply({ clock: 'local', disks: { ...disks, 2: disk }, nics: [{ ...nics[0], link_down: true }, nic] });
+    expect(await vms().vm('vm')).toMatchObject({
+      spec: { clock: 'local' },
+      status: {
+        disks: [{}, {}, { sectorFormat: '4kn', wwn: disk.wwn, backup: false }],
+        nics: [{ linkDown: true }, {}],
+      },
+    });
+    await apply({ disks: { ...disks, 2: { backup: true } }, nics: [{ ...nics[0], link_down: false }, nic] });
+    const status = await vms().vmStatus('vm');
+    expect([status.disks[2]?.backup, status.nics[0]?.linkDown]).toEqual([undefined, undefined]);
+  });
+
   it('accepts compressed and Talos user data, and warns about a mistake in the plan', async () => {
     const base64 = gzipSync('#cloud-config\nhostname: secret-3\n').toString('base64');
     await apply({ cloud_init: { user_data_base64: base64 } });

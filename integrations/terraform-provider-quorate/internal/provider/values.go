@@ -42,6 +42,14 @@ func omitNil[T any](list []T) *[]T {
 	return &list
 }
 
+// omitEmpty returns nil for a zero or an empty text, which a configuration uses to remove a value.
+func omitEmpty[T comparable](pointer *T) *T {
+	if deref(pointer) == *new(T) {
+		return nil
+	}
+	return pointer
+}
+
 func orEmpty[T any](list []T) []T { return append([]T{}, list...) }
 
 // ifChanged returns the planned value if it is known and differs from the prior value. Otherwise it returns nil.

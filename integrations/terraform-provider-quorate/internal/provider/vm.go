@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -31,6 +32,7 @@ func createVM(ctx context.Context, op *operation, planned vmModel) error {
 		Arch:               planned.Arch,
 		BootOrder:          planned.BootOrder,
 		SmbiosUuid:         planned.SMBIOSUUID,
+		Clock:              planned.Clock,
 		CpuModel:           planned.CPUModel,
 		Emulate:            planned.Emulate,
 		Firmware:           planned.Firmware,
@@ -118,6 +120,7 @@ func readVM(ctx context.Context, op *operation, prior vmModel) (vmModel, error) 
 		Arch:            vm.Spec.Arch,
 		BootOrder:       vm.Spec.BootOrder,
 		SMBIOSUUID:      vm.Spec.SmbiosUuid,
+		Clock:           cmp.Or(vm.Spec.Clock, new("auto")),
 		CPUModel:        vm.Spec.CpuModel,
 		Emulate:         vm.Spec.Emulate,
 		Firmware:        vm.Spec.Firmware,

@@ -26,6 +26,9 @@ type diskModel struct {
 	IOPS           *int64  `tfsdk:"iops"`
 	BytesPerSecond *int64  `tfsdk:"bytes_per_second"`
 	Serial         *string `tfsdk:"serial"`
+	SectorFormat   *string `tfsdk:"sector_format"`
+	WWN            *string `tfsdk:"wwn"`
+	Backup         *bool   `tfsdk:"backup"`
 }
 
 // disksAttribute is a map, because removing an entry from a list would apply the later entries to other disks.
@@ -43,6 +46,9 @@ func disksAttribute() schema.Attribute {
 			"iops":             optional.int("Limit for the operations per second."),
 			"bytes_per_second": optional.int("Limit for the throughput."),
 			"serial":           automatic.string("Serial number that the guest sees."),
+			"sector_format":    automatic.enum("Logical and physical sector size.", "512n", "512e", "4kn"),
+			"wwn":              automatic.string("World Wide Name of a SCSI or SATA disk, as 16 hexadecimal digits, or an empty text for none."),
+			"backup":           automatic.bool("Whether VM backups include the disk. They always include disk 0."),
 		}},
 	}
 }
@@ -60,7 +66,10 @@ func sortedSlots(disks map[string]diskModel) []string {
 func (d diskModel) toRequest() api.DiskRequest {
 	limits := &api.DiskLimitsRequest{Iops: d.IOPS, BytesPerSecond: toSize(d.BytesPerSecond, "B")}
 	size := toSize(d.SizeMiB, "MiB")
-	return api.DiskRequest{Image: d.Image, Size: size, Pool: d.Pool, Bus: d.Bus, Serial: d.Serial, Limits: limits}
+	return api.DiskRequest{
+		Image: d.Image, Size: size, Pool: d.Pool, Bus: d.Bus, Limits: limits,
+		Serial: d.Serial, SectorFormat: d.SectorFormat, Wwn: omitEmpty(d.WWN), Backup: d.Backup,
+	}
 }
 
 func toDiskModels(prior map[string]diskModel, disks []api.VmDisk) map[string]diskModel {
@@ -77,6 +86,9 @@ func toDiskModels(prior map[string]diskModel, disks []api.VmDisk) map[string]dis
 			IOPS:           deref(disk.Limits).Iops,
 			BytesPerSecond: deref(disk.Limits).BytesPerSecond,
 			Serial:         disk.Serial,
+			SectorFormat:   cmp.Or(disk.SectorFormat, new("512n")),
+			WWN:            new(deref(disk.Wwn)),
+			Backup:         cmp.Or(disk.Backup, new(true)),
 		}
 	}
 	return models
@@ -145,13 +157,16 @@ func (u vmUpdate) updateDisks(ctx context.Context) error {
 func (u vmUpdate) addDisk(ctx context.Context, slot string) error {
 	disk := u.planned.Disks[slot]
 	response, err := u.VmsAddDiskWithResponse(ctx, u.name, nil, api.VmsAddDiskJSONRequestBody{
-		Slot:      new(slotNumber(slot)),
-		Image:     disk.Image,
-		SizeBytes: toBytes(disk.SizeMiB),
-		Pool:      disk.Pool,
-		Bus:       disk.Bus,
-		Serial:    disk.Serial,
-		Limits:    &api.DiskLimits{Iops: disk.IOPS, BytesPerSecond: disk.BytesPerSecond},
+		Slot:         new(slotNumber(slot)),
+		Image:        disk.Image,
+		SizeBytes:    toBytes(disk.SizeMiB),
+		Pool:         disk.Pool,
+		Bus:          disk.Bus,
+		Serial:       disk.Serial,
+		SectorFormat: disk.SectorFormat,
+		Wwn:          omitEmpty(disk.WWN),
+		Backup:       disk.Backup,
+		Limits:       &api.DiskLimits{Iops: disk.IOPS, BytesPerSecond: disk.BytesPerSecond},
 	})
 	if err != nil {
 		return err
@@ -175,6 +190,9 @@ func (u vmUpdate) updateDisk(ctx context.Context, slot string, current diskModel
 		// The comparison uses the prior bus, so that it does not undo the effect of a new profile.
 		Bus:            ifChanged(u.prior.Disks[slot].Bus, planned.Bus),
 		Serial:         ifChanged(current.Serial, planned.Serial),
+		SectorFormat:   ifChanged(current.SectorFormat, planned.SectorFormat),
+		Wwn:            nullableIfChanged(omitEmpty(current.WWN), omitEmpty(cmp.Or(planned.WWN, current.WWN))),
+		Backup:         ifChanged(current.Backup, planned.Backup),
 		Iops:           nullableIfChanged(current.IOPS, planned.IOPS),
 		BytesPerSecond: nullableIfChanged(current.BytesPerSecond, planned.BytesPerSecond),
 	}

@@ -16,6 +16,8 @@ type nicModel struct {
 	Model          *string        `tfsdk:"model"`
 	DefaultRoute   *bool          `tfsdk:"default_route"`
 	VLAN           *int64         `tfsdk:"vlan"`
+	Trunks         *string        `tfsdk:"trunks"`
+	LinkDown       *bool          `tfsdk:"link_down"`
 	RateLimitMbps  *int64         `tfsdk:"rate_limit_mbps"`
 	SecurityGroups *bool          `tfsdk:"security_groups"`
 	AntiSpoofing   *bool          `tfsdk:"anti_spoofing"`
@@ -41,6 +43,8 @@ func nicsAttribute() schema.Attribute {
 		"model":             automatic.string("Device model, such as `virtio` or `e1000e`."),
 		"default_route":     optional.bool("Whether the default route of the guest uses this NIC. If it is omitted, the route stays where it is."),
 		"vlan":              automatic.int("VLAN tag on a bridge, or 0 for none."),
+		"trunks":            automatic.string("VLANs that the guest may tag on a bridge, such as `10,100-199`, or an empty text for none."),
+		"link_down":         automatic.bool("Whether the NIC is disconnected, as if its cable were unplugged."),
 		"rate_limit_mbps":   optional.int("Limit for each direction on a bridge, in Mbit/s."),
 		"security_groups":   automatic.bool("Whether security groups apply. This is always true in an overlay network."),
 		"anti_spoofing":     automatic.bool("Whether forged packets are dropped. This is always true in an overlay network."),
@@ -108,16 +112,15 @@ func toNICRequests(nics []nicModel) *[]api.NicRequest {
 				ClientAddress: forward.ClientAddress,
 			})
 		}
-		if deref(nic.VLAN) == 0 {
-			nic.VLAN = nil
-		}
 		requests[index] = api.NicRequest{
 			Network:          *nic.Network,
 			Address:          nic.Address,
 			Mac:              nic.MAC,
 			Model:            nic.Model,
 			DefaultRoute:     nic.DefaultRoute,
-			Vlan:             toNullable(nic.VLAN),
+			Vlan:             toNullable(omitEmpty(nic.VLAN)),
+			Trunks:           toNullable(omitEmpty(nic.Trunks)),
+			LinkDown:         nic.LinkDown,
 			RateLimitMbps:    toNullable(nic.RateLimitMbps),
 			SecurityGroups:   nic.SecurityGroups,
 			AntiSpoofing:     nic.AntiSpoofing,
@@ -157,6 +160,8 @@ func toNICModels(prior []nicModel, nics []api.VmNic) []nicModel {
 			Model:          &nic.Model,
 			DefaultRoute:   defaultRoute,
 			VLAN:           new(deref(nic.Vlan)),
+			Trunks:         new(deref(nic.Trunks)),
+			LinkDown:       new(deref(nic.LinkDown)),
 			RateLimitMbps:  nic.RateLimitMbps,
 			SecurityGroups: new(isOverlay || deref(nic.SecurityGroups)),
 			AntiSpoofing:   new(isOverlay || deref(nic.AntiSpoofing)),

@@ -1,6 +1,7 @@
 package provider
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -154,7 +155,9 @@ func needsMigration(prior, planned vmModel) bool {
 // needsRestart predicts whether a running VM must restart. The VM's node decides that after the update.
 func needsRestart(prior, planned vmModel) bool {
 	for slot, disk := range prior.Disks {
-		if ifChanged(disk.Bus, planned.Disks[slot].Bus) != nil || ifChanged(disk.Serial, planned.Disks[slot].Serial) != nil {
+		next := planned.Disks[slot]
+		if cmp.Or(ifChanged(disk.Bus, next.Bus), ifChanged(disk.Serial, next.Serial),
+			ifChanged(disk.SectorFormat, next.SectorFormat), ifChanged(disk.WWN, next.WWN)) != nil {
 			return true
 		}
 	}

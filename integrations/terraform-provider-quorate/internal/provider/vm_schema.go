@@ -1,7 +1,5 @@
 package provider
 
-import ()
-
 const (
 	running = "running"
 	stopped = "stopped"
@@ -41,6 +39,7 @@ type Hardware struct {
 	MemoryMiB       *int64    `tfsdk:"memory_mib"`
 	Arch            *string   `tfsdk:"arch"`
 	BootOrder       *[]string `tfsdk:"boot_order"`
+	Clock           *string   `tfsdk:"clock"`
 	CPUModel        *string   `tfsdk:"cpu_model"`
 	Emulate         *bool     `tfsdk:"emulate"`
 	Firmware        *string   `tfsdk:"firmware"`
@@ -74,6 +73,7 @@ func vmAttributes() attributes {
 		"memory_mib":       automatic.int("Memory size in MiB."),
 		"arch":             automatic.enum("CPU architecture.", "x86_64", "aarch64"),
 		"boot_order":       automatic.strings("Boot devices in order: `disk`, `cdrom`, `network`, or one disk such as `disk1`."),
+		"clock":            automatic.enum("Time of the hardware clock. `auto` is `local` only for the profile `windows`.", "auto", "utc", "local"),
 		"cpu_model":        automatic.string("CPU features that the guest sees, such as `x86-64-v3` or `host`."),
 		"emulate":          automatic.bool("Whether the CPU is emulated in software."),
 		"firmware":         automatic.enum("Boot firmware.", "bios", "uefi"),

@@ -88,6 +88,7 @@ func (u vmUpdate) edit(ctx context.Context) error {
 		Arch:               ifChanged(prior.Arch, planned.Arch),
 		BootOrder:          ifChanged(prior.BootOrder, planned.BootOrder),
 		SmbiosUuid:         ifChanged(prior.SMBIOSUUID, planned.SMBIOSUUID),
+		Clock:              ifChanged(prior.Clock, planned.Clock),
 		CpuModel:           ifChanged(prior.CPUModel, planned.CPUModel),
 		Emulate:            ifChanged(prior.Emulate, planned.Emulate),
 		Firmware:           ifChanged(prior.Firmware, planned.Firmware),
