@@ -44,6 +44,15 @@ describe('the network of a real host', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     await waitForScript(b, 'ping -c 1 -W 2 10.20.0.11');
   });
 
+  it('sets the MAC address of a NIC, and restores its permanent address', async () => {
+    const readAddress = () => b.run('cat /sys/class/net/eth0/address');
+    const permanent = await readAddress();
+    await change('set b eth0 --mac-address 02:00:00:00:00:99');
+    expect(await readAddress()).toBe('02:00:00:00:00:99');
+    await change('set b eth0 --mac-address=');
+    expect(await readAddress()).toBe(permanent);
+  });
+
   it('keeps a TAP device on its VLAN-aware bridge while the bond below it is created again', async () => {
     await change('create a br0 --type bridge --ports bond0 --vlans 100-199');
     await a.run('ip tuntap add tap0 mode tap; ip link set tap0 master br0 up');
@@ -66,5 +75,17 @@ describe('the network of a real host', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     expect((await outcome).stderr).toContain('because the host restarted before it was verified');
     await waitForScript(b, `ping -c 1 -W 2 ${a.address} && ping -c 1 -W 2 10.20.0.11`);
     expect(await a.run('ls /sys/class/net/bond0/master/brif')).toBe('bond0');
+  });
+
+  it('keeps a NIC in its bond after the NIC got another name', async () => {
+    const rule = '[Match]\\nOriginalName=eth1\\n[Link]\\nName=lan1\\n';
+    await a.run(`printf '${rule}' >/etc/systemd/network/00-rename.link; sync`);
+    await a.cutPower();
+    await a.powerOn();
+    await waitForScript(a, 'grep lan1 /sys/class/net/bond0/bonding/slaves');
+    await waitForScript(a, 'cd /etc/systemd/network; test -e 05-quorate-lan1.network -a ! -e 05-quorate-eth1.network');
+    await a.run('ip link set eth0 down');
+    await waitForScript(b, `ping -c 1 -W 2 ${a.address}`);
+    await change('set a lan1 --mtu 1500');
   });
 });

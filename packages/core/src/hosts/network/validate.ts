@@ -72,9 +72,14 @@ export const needsRecreation = (
   previous?: HostInterface | HostLink['bond'],
 ): boolean => {
   if (entry.type !== link.type) return true;
-  if (entry.type === 'vlan') return entry.parent !== link.vlan?.parent || entry.vlanId !== link.vlan.vlanId;
+  if (entry.type === 'vlan')
+    return entry.parent !== link.vlan?.parent || entry.vlanId !== link.vlan.vlanId || losesMacAddress(entry, previous);
   return entry.type === 'bond' && hasOtherBondSettings(entry, link.bond, previous);
 };
+
+/** Whether an interface returns to its default MAC address, which systemd-networkd does not restore. */
+export const losesMacAddress = (entry: HostInterface, previous?: HostInterface | HostLink['bond']): boolean =>
+  entry.macAddress === undefined && previous !== undefined && 'macAddress' in previous && !!previous.macAddress;
 
 /** Warns about each new gateway outside the interface's subnets. Some providers use one, but it is often a typo. */
 export const listGatewayWarnings = (entry: HostInterface, links: readonly HostLink[]): string[] => {

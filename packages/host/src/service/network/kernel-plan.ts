@@ -5,7 +5,7 @@
 
 import { findInterface, findMaster, getLowerNames, type HostNetworkConfig } from '@quorate/core/hosts/network/config';
 import type { HostLink } from '@quorate/core/hosts/network/report';
-import { needsRecreation } from '@quorate/core/hosts/network/validate';
+import { losesMacAddress, needsRecreation } from '@quorate/core/hosts/network/validate';
 import { cidrContains } from '@quorate/core/text/ip-ranges';
 
 export type Transition = {
@@ -58,11 +58,19 @@ export const planKernelChanges = ({ from, to, original }: Transition, links: rea
     const bridge = released.includes(link) ? findOriginal(link.name)?.bridge : undefined;
     return bridge === undefined ? [] : setBridge(link, bridge);
   });
+  // Most drivers change the address only while the link is down. A bond chooses the addresses of its ports.
+  const addressCommands = remaining.flatMap(({ name, permanentMacAddress }) => {
+    const entry = findInterface(to, name);
+    if (!entry || !permanentMacAddress || !losesMacAddress(entry, findInterface(from, name))) return [];
+    if (findMaster(to, name)?.type === 'bond') return [];
+    return ['down', `address ${permanentMacAddress}`, 'up'].map((setting) => `link set dev ${name} ${setting}`);
+  });
   return {
     beforeReload: [
       ...detached.map(({ name }) => `link set dev ${name} nomaster`),
       ...deleted.map((name) => `link delete dev ${name}`),
       ...bridgeCommands,
+      ...addressCommands,
     ],
     reconfigured: [
       ...missing.flatMap((entry) => [entry.name, ...getLowerNames(entry)]),

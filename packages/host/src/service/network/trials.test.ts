@@ -211,6 +211,26 @@ it('creates a bond again if an option is removed', () => {
   expect([plan({ primary: 'eno1' }), plan({})]).toEqual([[], ['link delete dev bond0']]);
 });
 
+it('gives a NIC and a VLAN their default MAC addresses again, also in a revert', () => {
+  const build = (options: object) =>
+    toConfig(
+      { type: 'ethernet', name: 'eno1', ...options },
+      { type: 'vlan', name: 'v9', parent: 'eno1', vlanId: 9, ...options },
+    );
+  const own = build({ macAddress: '02:00:00:00:00:99' });
+  const links = [
+    exampleLink('eno1', { macAddress: '02:00:00:00:00:99', permanentMacAddress: '04:00:00:00:00:0a' }),
+    exampleLink('v9', { type: 'vlan', vlan: { parent: 'eno1', vlanId: 9 } }),
+  ];
+  expect(planKernelChanges({ from: own, to: own, original: [] }, links).beforeReload).toEqual([]);
+  expect(planKernelChanges({ from: own, to: build({}), original: [] }, links).beforeReload).toEqual([
+    'link delete dev v9',
+    'link set dev eno1 down',
+    'link set dev eno1 address 04:00:00:00:00:0a',
+    'link set dev eno1 up',
+  ]);
+});
+
 it('creates a bond again for another mode, with its VLAN, but never the bridge that has the VMs', () => {
   const build = (mode: string) =>
     toConfig(
