@@ -76,7 +76,7 @@ test.describe('the Create VM page', () => {
     await vmsPage.press('Add NIC');
     await field(page, 'IP address').last().fill('10.0.2.50');
     await field(page, 'MAC address').last().fill('52:54:00:AB:00:01');
-    await vmsPage.press('Remove NIC 1');
+    await vmsPage.press('Remove NIC 0');
     await field(page, 'Port forwarding').fill('2222:22');
     await field(page, 'SSH keys').fill(SSH_KEY);
     await field(page, 'Labels').fill('app=web\nenv=prod');

@@ -68,7 +68,7 @@ test.describe("a VM's hardware", () => {
     await expect(rows).toHaveCount(2);
     await untilIdle(page);
     await vmsPage.press('Edit NICs…');
-    await vmsPage.press('Remove NIC 1');
+    await vmsPage.press('Remove NIC 0');
     await page.getByLabel('Port forwarding').fill('22');
     await expect(page.getByRole('button', { name: 'Save' })).toBeDisabled();
     await page.getByLabel('Port forwarding').fill('5353:53/udp');

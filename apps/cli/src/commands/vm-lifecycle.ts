@@ -1,7 +1,7 @@
 // Implements `quorate vm resize`, `clone` and `delete`.
 
 import { CloneVmInputSchema, ResizeVmInputSchema, vmKind } from '@quorate/core/api/vms';
-import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
+import { describeDisksWithoutBackup, listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
 import * as z from 'zod';
 import type { CommandFactory } from '../usage/command-factory';
@@ -79,9 +79,11 @@ const deleteCommand: CommandFactory = (run) =>
           { wait, yes, force }: TaskOptions & { readonly yes?: boolean; readonly force?: boolean },
           [name = ''],
         ) => {
-          const { metadata, spec } = await getResource(session, vmKind, name);
+          const { metadata, spec, status } = await getResource(session, vmKind, name);
           requireUnprotected({ ...spec, name: metadata.fullName }, 'delete');
           const action = 'permanently delete this VM with its disks and snapshots';
+          const excluded = describeDisksWithoutBackup({ status });
+          if (excluded !== null) session.terminal.err(`Warning: ${excluded}\n`);
           if (!yes && !force)
             await confirm(session, {
               expected: name,

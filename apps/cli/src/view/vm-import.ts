@@ -16,7 +16,14 @@ export const formatImportPlan = (plan: VmImportPlan): string => {
     const size = sizeBytes === null ? 'unknown size' : formatBytes(sizeBytes);
     return [
       `Disk ${slot}`,
-      join([size, bus, describeDiskHardware(disk), serial && `serial number ${serial}`, `was "${from}"`]),
+      join([
+        size,
+        disk.backup === false && 'empty',
+        bus,
+        describeDiskHardware(disk),
+        serial && `serial number ${serial}`,
+        `was "${from}"`,
+      ]),
     ] as const;
   });
   const nics = plan.nics.map(

@@ -16,6 +16,14 @@ export const listVmDisks = ({ status: { disks, unusedDisks = [] } }: Pick<Vm, 's
 export const describeDiskState = (disk: ListedDisk): string =>
   `${describeAttachment(disk)}${disk.backup === false ? ', not backed up' : ''}`;
 
+/** Returns a sentence that names the disks that a new backup of the VM would lack, or null if there are none. */
+export const describeDisksWithoutBackup = (vm: Pick<Vm, 'status'>): string | null => {
+  const slots = listVmDisks(vm).flatMap(({ slot, backup, isAttached }) =>
+    backup === false || !isAttached ? slot : [],
+  );
+  return slots.length === 0 ? null : `Backups exclude ${slots.length === 1 ? 'disk' : 'disks'} ${slots.join(', ')}.`;
+};
+
 const describeAttachment = ({ isAttached, isPending, bus }: ListedDisk): string => {
   if (!isPending) return isAttached ? 'attached' : 'unused';
   if (isAttached) return 'attach pending (applies at the next start)';

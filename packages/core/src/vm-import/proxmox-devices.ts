@@ -220,13 +220,16 @@ export const readProxmoxDevices = (
   const cds = drives.filter((key) => isCd(openDrive(config, key)) || isCloudInit(openDrive(config, key)));
   for (const key of cds) readCd(source, key);
   const diskKeys = drives.filter((key) => !cds.includes(key));
-  const bootBus = getBusName(order.find((key) => diskKeys.includes(key)) ?? diskKeys[0] ?? '');
+  const bootKey = order.find((key) => diskKeys.includes(key)) ?? diskKeys[0] ?? '';
+  const bootBus = getBusName(bootKey);
   diskKeys.sort((a, b) => Number(getBusName(b) === bootBus) - Number(getBusName(a) === bootBus));
   const disks: ExportedDisk[] = [];
   for (const key of diskKeys) {
     // The first disk of a VM cannot be excluded from backups.
     const disk = readDisk(source, key, { guest, canBeEmpty: disks.length > 0 && diskKeys.length <= MAX_DISKS });
     if (disk !== null) disks.push({ ...disk, bootPosition: toPosition(order, key) });
+    if (key === bootKey && (disk === null || disk.backup === false))
+      source.notes.push(`${key} is the boot disk, so the VM probably cannot boot.`);
   }
   if (disks.length === 0) throw invalidSourceError('the backup contains no disk', 'Enable the backup of a disk.');
   if (disks.length > MAX_DISKS)

@@ -127,6 +127,11 @@ virtio1: local-lvm:vm-100-disk-1,discard=on,iothread=1,serial=DATA%2D1
     });
   });
 
+  it('says that a VM cannot boot if its boot disk is excluded from backups', () => {
+    const { notes } = read(`${DISK}scsi1: a:b,backup=0,size=3G\nboot: order=scsi1`);
+    expect(notes).toContain('scsi1 is the boot disk, so the VM probably cannot boot.');
+  });
+
   describe('with cloud-init', () => {
     const config = `${DISK}ide2: a:vm-100-cloudinit,media=cdrom\nnet3: virtio,bridge=vmbr0
 ipconfig3: ip=198.51.100.9/24,gw=198.51.100.1,ip6=auto\nnameserver: 198.51.100.2 2001:db8::53\nsearchdomain: example.org\n`;

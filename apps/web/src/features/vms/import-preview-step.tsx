@@ -97,7 +97,7 @@ const Devices = ({ plan: { disks, nics } }: { readonly plan: VmImportPlan }) => 
       rows={disks}
       getRowId={(_disk, index) => String(index)}
       columns={[
-        { header: 'Source disk', cell: ({ from }) => from },
+        { header: 'Source disk', cell: ({ from, backup }) => join([from, backup === false && 'empty']) },
         { header: 'Size', cell: ({ sizeBytes }) => (sizeBytes === null ? 'Unknown' : formatBytes(sizeBytes)) },
         { header: 'Bus', cell: (disk) => join([disk.bus, describeDiskHardware(disk)]) },
         { header: 'Serial number', cell: ({ serial }) => serial ?? 'New' },

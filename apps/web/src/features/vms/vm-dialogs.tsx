@@ -4,7 +4,7 @@
 
 import type { Vm } from '@quorate/core/api/vms';
 import { CloneVmInputSchema, ResizeVmInputSchema } from '@quorate/core/api/vms';
-import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
+import { describeDisksWithoutBackup, listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { toFullName } from '@quorate/core/resources/names';
 import { ComputeNameSchema } from '@quorate/core/vms/vm';
 import { Camera, Copy, HardDrive, Trash2 } from 'lucide-react';
@@ -90,7 +90,8 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
       <p>
         {!isOff(vm) && 'If the VM is running, it will be powered off before it is deleted. '}
         This permanently deletes the VM, including {formatPlural(disks.length, 'disk')}
-        {snapshots.length > 0 && ` and ${formatPlural(snapshots.length, 'snapshot')}`}. Backups of the VM are kept.
+        {snapshots.length > 0 && ` and ${formatPlural(snapshots.length, 'snapshot')}`}. Backups of the VM are kept.{' '}
+        {describeDisksWithoutBackup(vm)}
       </p>
     </ConfirmDialog>
   );

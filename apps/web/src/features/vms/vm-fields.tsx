@@ -113,7 +113,7 @@ export const NicFields = ({ omitsFirstNetwork = false }: { readonly omitsFirstNe
           key={nic.id}
           className="flex min-w-0 items-start gap-1 rounded-md border border-line pt-1 pr-1 pb-3 pl-3"
         >
-          <legend className="px-1 text-xs font-medium text-soft">NIC {index + 1}</legend>
+          <legend className="px-1 text-xs font-medium text-soft">NIC {index}</legend>
           <div className="grid min-w-0 flex-1 items-start gap-3 sm:grid-cols-2">
             {!(omitsFirstNetwork && index === 0) && <NetworkField index={index} />}
             <FormSelect
@@ -131,7 +131,7 @@ export const NicFields = ({ omitsFirstNetwork = false }: { readonly omitsFirstNe
             </FormCheckbox>
           </div>
           <span className="pt-6.5">
-            <IconButton icon={X} label={`Remove NIC ${index + 1}`} onClick={() => remove(index)} />
+            <IconButton icon={X} label={`Remove NIC ${index}`} onClick={() => remove(index)} />
           </span>
         </fieldset>
       ))}

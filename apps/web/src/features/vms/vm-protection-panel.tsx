@@ -4,6 +4,7 @@
 
 import type { HostFailure, StrandedVm } from '@quorate/core/api/safety';
 import type { Vm } from '@quorate/core/api/vms';
+import { describeDisksWithoutBackup } from '@quorate/core/descriptions/vm-disks';
 import { BACKUP_GAPS, SAME_LOCATION_ADVICE } from '@quorate/core/safety/describe-safety';
 import { useQuery } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
@@ -259,6 +260,7 @@ const Backups = ({ vm, actions }: VmPanelProps) => {
           Latest backup: <RelativeTime at={latest.takenAt} /> <VerificationMark backup={latest} />
         </p>
       )}
+      <p>{describeDisksWithoutBackup(vm)}</p>
       <VmPolicyNote name={name} />
     </Verdict>
   );

@@ -116,7 +116,7 @@ const listNicColumns = (node: string): readonly Column<Nic>[] => [
     header: 'IP address',
     cell: (nic) => (
       <>
-        {listNicAddresses(nic).length === 0 && <span className="text-soft">assigned by external DHCP</span>}
+        {listNicAddresses(nic).length === 0 && <span className="text-soft">not assigned by Quorate</span>}
         {listNicAddresses(nic).map((address) => (
           <span key={address} className="block font-mono text-xs leading-5">
             {address}

@@ -131,6 +131,13 @@ export const getSeedNetworkWarnings = ({ name, cloudInit, profile, seed }: VmSpe
   ];
 };
 
+/** A seed has the login in the form for Windows or for other guests, and a password's hash cannot be converted. */
+export const getSeedProfileWarnings = (before: VmSpec, { name, profile, seed }: VmSpec): Warning[] => {
+  const message = `The cloud-init login of VM ${name} was written for its previous profile. Set the user and the password again with "quorate vm cloud-init set ${name}".`;
+  const hasOtherForm = (before.profile === 'windows') !== (profile === 'windows');
+  return seed !== null && hasOtherForm ? [{ code: 'SEED_OF_OTHER_PROFILE', message }] : [];
+};
+
 /**
  * Creates the API method that changes a VM's cloud-init settings. A VM without a seed gets one. The method throws
  * `NOT_FOUND`, `VM_BUSY` or `INVALID_INPUT`.

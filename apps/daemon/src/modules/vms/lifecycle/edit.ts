@@ -30,7 +30,7 @@ import {
 } from '../state/task-handler';
 import { findVm, reserveDiskSpace, supersededError } from '../state/tasks';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
-import { getSeedNetworkWarnings } from './cloud-init';
+import { getSeedNetworkWarnings, getSeedProfileWarnings } from './cloud-init';
 import { getCpuWarnings } from './cpu-warnings';
 import { requireDisk } from './disks';
 import { getDefaultRouteWarnings, planEditedNics, readProxyWarnings } from './edit-nics';
@@ -138,6 +138,7 @@ const planEdit = async (
     needsJob: insertsIso || listMissingFirmwareKinds(spec).length > 0 || (ha && !current.ha),
     warnings: [
       ...(nics === current.nics ? [] : getSeedNetworkWarnings(spec)),
+      ...getSeedProfileWarnings(current, spec),
       ...getDefaultRouteWarnings(record, nics),
       ...(nics === current.nics ? [] : await readProxyWarnings(deps, spec, signal)),
       ...getDeviceWarnings(current.devices, spec.devices),

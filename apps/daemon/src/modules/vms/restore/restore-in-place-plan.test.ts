@@ -1,7 +1,7 @@
 import { listReleasedVolumes } from '@quorate/core/vm-backups/instant-restore';
 import type { VmSpec, Volume } from '@quorate/core/vms/vm';
 import { describe, expect, it } from 'vitest';
-import { planPreviousFields, planRestoredSpec } from './restore-in-place-plan';
+import { getDiskWarnings, planPreviousFields, planRestoredSpec } from './restore-in-place-plan';
 
 const toVolume = (name: string): Volume => ({
   pool: { name: 'local', type: 'dir', path: null },
@@ -46,4 +46,16 @@ it('does not keep an excluded disk that an earlier restore is still copying', ()
   const devices = { disks: [{ slot: 0 }, { slot: 1 }], excludedDisks, nics: [], ha: false, guest: {} };
   const backup = { devices, disks: [{ virtualBytes: 1 }, { virtualBytes: 1 }], firmwareVolumes: [], settings: {} };
   expect(() => planRestoredSpec(current, backup, '2')).toThrow('is still being restored');
+});
+
+it('warns about a replaced disk that backups now exclude, and about the snapshots in a disk that stays', () => {
+  const disks = [...toDisks('system'), { ...toDisks('scratch')[0], backup: false }, ...toDisks('new')];
+  const devices = { disks: [{ slot: 0 }, { slot: 1 }], nics: [], ha: false, guest: {} };
+  const backup = { devices, disks: [{ virtualBytes: 1 }, { virtualBytes: 1 }], firmwareVolumes: [], settings: {} };
+  const warn = (snapshots: object[]) => {
+    const current = { id: 'a', name: 'web', disks, snapshots } as unknown as VmSpec;
+    return getDiskWarnings(current, planRestoredSpec(current, backup, '2').changes).map(({ message }) => message);
+  };
+  expect(warn([])).toEqual([expect.stringMatching(/^Disk 1 is now excluded.*stays excluded\.$/)]);
+  expect(warn([{ name: 'before' }])[1]).toContain('keep their space in disk 2');
 });

@@ -114,6 +114,22 @@ export const planPreviousFields = (current: VmSpec, restored: VmSpec): NonNullab
   };
 };
 
+/** Returns what the `changes` of an in-place restore do to the `current` disks, beyond what a user expects. */
+export const getDiskWarnings = (current: VmSpec, changes: readonly DiskChange[]): Warning[] =>
+  changes.flatMap(({ slot, action }) => {
+    if (action === 'replace' && findDisk(current, slot)?.backup === false)
+      return {
+        code: 'DISK_EXCLUDED_FROM_BACKUP',
+        message: `Disk ${slot} is now excluded from backups, so a new backup does not save the data that this restore replaces. The restored disk stays excluded.`,
+      };
+    if ((action === 'keep' || action === 'detach') && current.snapshots.length > 0)
+      return {
+        code: 'SNAPSHOT_SPACE_KEPT',
+        message: `The snapshots keep their space in disk ${slot}, unless you delete them before the restore.`,
+      };
+    return [];
+  });
+
 const getSettingWarnings = (spec: VmSpec, backup: BackupContents): Warning[] => {
   const current = getVmSettings(spec);
   const backedUp = getVmSettings(backup.settings);

@@ -39,7 +39,7 @@ import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import { type CommittingTask, defineTaskHandler, type TaskHandler } from '../state/task-handler';
 import { findVm, type RequestContext, reserveDiskSpace, supersededError, throwVmNotFound } from '../state/tasks';
 import { waitForChange } from '../state/wait-for-change';
-import { planPreviousFields, planRestoredSpec } from './restore-in-place-plan';
+import { getDiskWarnings, planPreviousFields, planRestoredSpec } from './restore-in-place-plan';
 
 type Template = Awaited<ReturnType<VmsDeps['backups']['getVmTemplate']>> &
   Pick<z.output<typeof PayloadSchema>, 'originalPools'>;
@@ -64,7 +64,8 @@ export const createRestoreInPlaceOperations = (deps: VmsDeps) => ({
   /** Returns what a restore would change, and changes nothing. */
   planRestoreInPlace: async (id: string, signal: AbortSignal): Promise<RestoreInPlacePlan> => {
     const { record, template } = await findOriginal(deps, id, signal);
-    const { changes, warnings } = planRestoredSpec(record.spec, template, '');
+    const { changes, warnings: settingWarnings } = planRestoredSpec(record.spec, template, '');
+    const warnings = [...settingWarnings, ...getDiskWarnings(record.spec, changes)];
     const snapshots = record.spec.snapshots.map(({ name }) => name);
     return { vm: record.spec.name, isStopped: record.desired === 'stopped', disks: changes, snapshots, warnings };
   },
@@ -197,6 +198,7 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
     payload: { backup, seed, volumeSuffix, start, copyFirst, originalPools: template.originalPools ?? [] },
     warnings: [
       ...warnings,
+      ...getDiskWarnings(record.spec, changes),
       ...getExcludedDiskWarnings(changes),
       ...getCopyFirstWarnings(withoutSlots(spec, excludedSlots), input),
     ],
