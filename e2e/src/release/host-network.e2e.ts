@@ -86,6 +86,7 @@ describe('the network of a real host', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     await waitForScript(a, 'cd /etc/systemd/network; test -e 05-quorate-lan1.network -a ! -e 05-quorate-eth1.network');
     await a.run('ip link set eth0 down');
     await waitForScript(b, `ping -c 1 -W 2 ${a.address}`);
+    await getRig().waitFor(async () => (await quorate('host network show a')).stdout.includes('lan1'), 'a new report');
     await change('set a lan1 --mtu 1500');
   });
 });
