@@ -87,6 +87,5 @@ describe('the network of a real host', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
     await a.run('ip link set eth0 down');
     await waitForScript(b, `ping -c 1 -W 2 ${a.address}`);
     await getRig().waitFor(async () => (await quorate('host network show a')).stdout.includes('lan1'), 'a new report');
-    await change('set a lan1 --mtu 1500');
   });
 });

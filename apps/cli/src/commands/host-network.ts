@@ -7,12 +7,16 @@ import {
   DEFAULT_TRIAL_SECONDS,
   LanPlanSchema,
 } from '@quorate/core/api/host-networks';
-import { type Host, HostSchema, NamedHostSchema } from '@quorate/core/api/hosts';
-import { AppError } from '@quorate/core/errors/app-error';
+import { HostSchema, NamedHostSchema } from '@quorate/core/api/hosts';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { findInterface, type HostNetworkConfig, HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
 import { getInterfaceSettings, putInterface, removeInterface } from '@quorate/core/hosts/network/edit';
 import { type NetworkPlan, NetworkPlanSchema } from '@quorate/core/hosts/network/plan';
-import { type HostNetworkReport, NetworkTrialSchema } from '@quorate/core/hosts/network/report';
+import {
+  type HostNetworkReport,
+  HostNetworkReportSchema,
+  NetworkTrialSchema,
+} from '@quorate/core/hosts/network/report';
 import { describeSafety } from '@quorate/core/hosts/network/text';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { type Command, Option } from 'commander';
@@ -50,15 +54,16 @@ const withChangeOptions = (command: Command): Command =>
 const readNetwork = async (session: Session, name: string, allowsOutdated = false): Promise<HostNetworkReport> => {
   validateInput(NamedHostSchema, { name }, 'host network');
   const client = await session.connect();
-  const { report, problem }: Host = await client.request(HostSchema, (api, call) =>
-    api.hosts.get.query({ name }, call),
-  );
-  if (report === null || (problem !== null && !allowsOutdated))
-    throw new AppError(report === null ? 'HOST_NOT_MANAGED' : 'HOST_SERVICE_UNREACHABLE', {
-      message: `cannot read the network of ${name}: ${problem}`,
-    });
-  if (problem !== null) session.terminal.err(`Warning: this is the last report of ${name}: ${sanitizeLine(problem)}\n`);
-  return report.network;
+  try {
+    // The host's whole report also asks apt and the disks, which can take longer than a request may wait.
+    return await client.request(HostNetworkReportSchema, (api, call) => api.hosts.getNetwork.query({ name }, call));
+  } catch (error) {
+    if (!allowsOutdated) throw error;
+    const { report } = await client.request(HostSchema, (api, call) => api.hosts.get.query({ name }, call));
+    if (report === null) throw error;
+    session.terminal.err(`Warning: this is the last report of ${name}: ${sanitizeLine(toAppError(error).message)}\n`);
+    return report.network;
+  }
 };
 
 type Start = {
