@@ -32,6 +32,13 @@ const run = async ({ stateDir, runDir }: Options): Promise<void> => {
   const logger = createLogger({ level: 'info', forJournal: Boolean(env.JOURNAL_STREAM) && !process.stdout.isTTY });
   const onListening = (): void => void notifyUnit(env.NOTIFY_SOCKET, { ready: true, status: 'running' });
   await withInterruptSignal((signal) =>
-    runHostService({ stateDir: resolve(stateDir), runDir: resolve(runDir), logger, signal, onListening }),
+    runHostService({
+      dmiDir: env.QUORATE_DMI_DIR,
+      stateDir: resolve(stateDir),
+      runDir: resolve(runDir),
+      logger,
+      signal,
+      onListening,
+    }),
   );
 };

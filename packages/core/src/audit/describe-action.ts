@@ -47,6 +47,7 @@ const NOUNS: Readonly<Record<string, string>> = {
   vmBackupPolicies: 'Backup policy',
   backups: 'Cluster backup',
   nodes: 'Host',
+  hostBmcs: 'BMC',
   members: 'Control plane',
   tokens: 'API token',
   kv: 'Key',

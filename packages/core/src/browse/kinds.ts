@@ -264,6 +264,11 @@ const KINDS = {
   'compute/ha-reports': { category: 'internal', restored: 'deleted' },
   'compute/nodes-alive': { category: 'internal', restored: 'deleted' },
 
+  'hosts/bmcs': {
+    rejection: 'controls the power of a server and must be tested again; use "quorate host bmc set" instead',
+    secrets: ['ciphertext'],
+    restored: 'newer',
+  },
   'hosts/reports': {
     rejection: 'is a copy of what a host reports, and is updated automatically',
     category: 'status',

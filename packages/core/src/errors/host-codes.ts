@@ -21,6 +21,19 @@ export const hostErrors = {
     exit: 69,
     remedy: 'Fix the cause that the message names. For details, run "journalctl -u quorate-host" on the host.',
   },
+  BMC_FAILED: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 69,
+    remedy:
+      "Check the BMC's address and login, that IPMI over LAN or Redfish is enabled, and that every control plane host can reach the BMC.",
+  },
+  BMC_MISMATCH: {
+    http: 409,
+    trpc: 'CONFLICT',
+    exit: 65,
+    remedy: "Check the BMC's address. If the host has new hardware, enter its BMC and the password again.",
+  },
   OPERATION_FAILED: {
     http: 409,
     trpc: 'CONFLICT',

@@ -11,6 +11,11 @@ export const HostSystemSchema = z.object({
   arch: HostTextSchema,
   bootId: HostTextSchema.describe('Changes with every boot.'),
   bootedAt: z.iso.datetime(),
+  hardwareIds: z
+    .array(HostTextSchema)
+    .max(8)
+    .optional()
+    .describe('The system UUID and the serial number of the board.'),
   failedUnits: z.array(HostTextSchema).max(MAX_FAILED_UNITS).describe('The systemd units that have failed.'),
 });
 export type HostSystem = z.infer<typeof HostSystemSchema>;

@@ -12,6 +12,8 @@ export type HostContext = {
   readonly stateDir: string;
   /** Holds the socket. A reboot empties it. */
   readonly runDir: string;
+  /** Replaces the kernel's directory of DMI data, for test hosts that have none. */
+  readonly dmiDir?: string | undefined;
   /** Runs a program without a shell, in the C locale. Arguments must come from validated input. */
   readonly run: CommandRunner;
   readonly logger: Logger;

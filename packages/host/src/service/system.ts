@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { hostname, release, uptime } from 'node:os';
+import { toHardwareIds } from '@quorate/core/hosts/hardware-ids';
 import { type HostSystem, MAX_FAILED_UNITS } from '@quorate/core/hosts/system';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { type HostContext, type HostHandlers, runOrThrow } from './context';
@@ -13,6 +14,9 @@ const START_TIME_INDEX = 19;
 
 export const createSystem = async (context: HostContext) => {
   const { bootId, bootedAt } = await readBoot();
+  // Containers and some boards have no readable DMI data.
+  const readDmi = (name: string) =>
+    readFile(`${context.dmiDir ?? '/sys/class/dmi/id'}/${name}`, 'utf8').catch(() => null);
   let startedAction: string | null = null;
   const handlers: HostHandlers<'power'> = {
     power: async ({ action, bootId: expected }) => {
@@ -34,6 +38,7 @@ export const createSystem = async (context: HostContext) => {
       arch: process.arch,
       bootId,
       bootedAt,
+      hardwareIds: toHardwareIds({ uuid: await readDmi('product_uuid'), boardSerial: await readDmi('board_serial') }),
       failedUnits: (failed.match(/^\S+/gm) ?? []).sort().slice(0, MAX_FAILED_UNITS),
     };
   };

@@ -20,6 +20,7 @@ import { Service } from '../../cluster/service';
 import type { Process } from '../../kernel/process';
 import { unmodeled } from '../../node/unmodeled';
 import { createTimelineLogger } from '../../timeline';
+import { installBmc } from '../bmc';
 import { Apt } from './apt';
 import { createCephRuntime, listDisks } from './ceph-runtime';
 import { Systemd } from './systemd';
@@ -53,6 +54,7 @@ const HARDWARE: HostDevice[] = [
 const operatingSystems = new WeakMap<Server, OperatingSystem>();
 
 export const installHostService = (server: Server): void => {
+  installBmc(server);
   const apt = new Apt(server);
   const systemd = new Systemd(server, (self) => apt.runScript(self));
   const runtime = createCephRuntime(server, systemd, apt);

@@ -180,6 +180,8 @@ const HOST_NETWORK =
 /** Example request bodies by procedure, except those that `buildResourceBody` derives. */
 const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'cluster.simulate': '{"down":["quorate-1"],"links":["quorate-0-quorate-2"]}',
+  'hostBmcs.set': '{"protocol":"ipmi","address":"10.0.9.11","username":"quorate","password":"…"}',
+  'hostBmcs.power': '{"action":"cycle"}',
   'hostDisks.createPool': `{"pool":"fast","disks":[${DISK_SELECTION}]}`,
   'hostDisks.wipe': `{"disks":[${DISK_SELECTION}],"destroy":["lvm"]}`,
   'hostDisks.replace': `{"pool":"fast","disk":${DISK_SELECTION}}`,

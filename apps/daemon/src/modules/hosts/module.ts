@@ -6,6 +6,8 @@ import { createHostCalls, relayHostCall } from '../nodes/host-service/calls';
 import { joinHosts, type ListClusterHosts } from '../nodes/host-service/cluster-hosts';
 import type { PublishProblems } from '../resources/definitions/problems';
 import { startDiskServices } from '../storage/module';
+import { type BmcsContext, createBmcs } from './bmc/bmcs';
+import { startBmcService } from './bmc/service';
 import { startDeviceHealth } from './devices/health';
 import { withReservations } from './devices/reservations';
 import { createDevicesServices } from './devices/service';
@@ -24,6 +26,7 @@ import { startShutdownService } from './shutdown/service';
 type HostsContext = ContextOf<
   typeof createHostCalls | typeof startDeviceHealth | typeof startDiskServices | typeof startInventory
 > &
+  BmcsContext &
   OperationsContext &
   ShutdownContext &
   ReplacementContext &
@@ -53,6 +56,7 @@ export const startHostsModule = (context: HostsContext, deps: HostsDeps) => {
   };
   const inventory = startInventory(context, { calls, listHosts, publishProblems });
   const { readRecords, refresh } = inventory;
+  const bmcs = createBmcs(context, { readRecords });
   const disksDeps = { calls, listHosts, pools, publishProblems, readRecords, refresh };
   const { disks, storage, storageGuards } = startDiskServices(context, { ...disksDeps, links });
   startDeviceHealth(context, disksDeps);
@@ -95,6 +99,7 @@ export const startHostsModule = (context: HostsContext, deps: HostsDeps) => {
     storageGuards: { ...storageGuards, readPool: storage.readPool },
     services: {
       ...createDevicesServices(context, disksDeps),
+      hostBmcs: startBmcService({ ...operationsDeps, bmcs }),
       hostDisks: disks.api,
       hostNetworks: networks,
       hostRemoval: createHostRemoval({ ...shared, membership: cluster.membership }),

@@ -1,3 +1,4 @@
+import { hostBmcsRouter } from './bmc/router';
 import { devicesRouter } from './devices/resource-router';
 import { hostDevicesRouter } from './devices/router';
 import { hostsRouter } from './inventory/router';
@@ -12,6 +13,7 @@ export const hostsRoutes = {
   hosts: hostsRouter,
   nodes: nodesRouter,
   devices: devicesRouter,
+  hostBmcs: hostBmcsRouter,
   hostDevices: hostDevicesRouter,
   hostNetworks: hostNetworksRouter,
   hostReplacements: hostReplacementsRouter,

@@ -168,6 +168,18 @@ export const hostChecks = {
       remedy: 'On the host, run "systemctl status quorate-host" and "journalctl -u quorate-host", and fix the cause.',
     }),
   }),
+  HOST_BMC_FAILED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
+    guide: 'guides/hosts#power-control',
+    button: BUTTONS.hosts,
+    example: [{ host: 'host-4', reason: 'the BMC at 10.0.9.14 did not respond, or rejected the login' }],
+    describe: (hosts) => ({
+      severity: 'warning',
+      title: `The test of the BMC has failed for ${nameHosts(hosts)}.`,
+      impact: 'Quorate cannot power the host on or off. VMs and their failover are not affected.',
+      evidence: describeFirst(hosts, ({ host, reason }) => `${host}: ${reason}`),
+      remedy: `Check the network, the address and the login of the BMC. Then run "quorate host bmc test ${hosts[0]?.host}".`,
+    }),
+  }),
   HOST_NETWORK_DEGRADED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
     guide: 'guides/host-networking#health-check',
     button: BUTTONS.hosts,

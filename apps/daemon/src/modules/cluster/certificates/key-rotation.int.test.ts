@@ -136,6 +136,7 @@ const RECORDS_WITH_SECRETS: Record<string, (secret: (context: string) => string)
     updatedBy: 'ada',
     ciphertext: secret('alert channel/ops'),
   }),
+  [keysForKind('hosts/bmcs').getKey('n1')]: (secret) => ({ v: 1, name: 'n1', ciphertext: secret('bmc/n1') }),
   [keys.acmeSettings]: (secret) => ({
     v: 1,
     edit: '1',

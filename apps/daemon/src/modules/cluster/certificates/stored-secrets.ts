@@ -2,6 +2,7 @@
  * Lists the records in etcd that contain long-lived secrets, which a cluster key rotation re-encrypts. A new field that
  * is encrypted with the cluster key must be added here, unless it expires. See DESIGN.md in this directory.
  */
+import { bmcPasswordContext } from '@quorate/core/api/host-bmc';
 import { BackupPolicyRecordSchema, policySecretContext } from '@quorate/core/cluster-backups/snapshots/catalog';
 import { settingSecretContext } from '@quorate/core/config/cluster-settings';
 import { cephSecretContext } from '@quorate/core/storage/rbd';
@@ -47,6 +48,8 @@ const repositoryCodec = createCodec(
     retainedBucket: z.looseObject({ ciphertext: z.string() }).optional(),
   }),
 );
+/** The same for the record of a host's BMC. */
+const bmcCodec = createCodec(z.looseObject({ v: z.literal(1), name: z.string(), ciphertext: z.string() }));
 
 const defineKind = <T>(
   prefix: string,
@@ -79,6 +82,10 @@ export const SECRET_KINDS: readonly SecretKind[] = [
   defineKind(CHANNELS.prefix, channelCodec, (record, reencrypt) => ({
     ...record,
     ciphertext: reencrypt(record.ciphertext, channelContext(record.name)),
+  })),
+  defineKind(keysForKind('hosts/bmcs').prefix, bmcCodec, (record, reencrypt) => ({
+    ...record,
+    ciphertext: reencrypt(record.ciphertext, bmcPasswordContext(record.name)),
   })),
   defineKind(keys.acmeSettings, acmeSettingsCodec, (record, reencrypt) => ({
     ...record,
