@@ -16,7 +16,7 @@ install -m 0644 /usr/share/grub/default/grub /etc/default/grub
 
 # Quorate starts its own instances of these programs, or does not need them. NFS 4 works without rpcbind.
 systemctl disable --quiet ceph-crash.service certbot.timer haproxy.service smartmontools.service
-systemctl mask --quiet rpcbind.service rpcbind.socket
+systemctl mask --quiet ipmievd.service rpcbind.service rpcbind.socket
 systemctl enable --quiet quorated.service quorate-network.service systemd-networkd.service
 
 # systemd-resolved would otherwise listen on the LAN.

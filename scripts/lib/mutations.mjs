@@ -25,6 +25,12 @@ export const mutations = {
     replacement: 'ttlMs + 2_000',
     test: 'packages/core/src/vms/claims.test.ts',
   },
+  'bmc-of-other-hardware': {
+    file: 'apps/daemon/src/modules/hosts/bmc/identify.ts',
+    original: '!system.hardwareIds.includes(hardwareId)',
+    replacement: 'false',
+    test: 'apps/daemon/src/modules/hosts/bmc/identify.test.ts',
+  },
   'takeover-while-confirmed': {
     file: `${VMS}/ha/arbitration.ts`,
     original: 'remainingMs <= 0 && silentForMs >= 0',

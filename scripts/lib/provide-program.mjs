@@ -6,6 +6,7 @@ import { capture, which } from './exec.mjs';
 import { etcdBin, toolsDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
 import { installPrograms } from './system-packages.mjs';
+import { bmcPrograms } from './test-programs.mjs';
 
 /** Links the program whose path `provide` returns, unless the link already exists. */
 export async function linkProgram(name, provide) {
@@ -36,6 +37,12 @@ export function ensureSeaweedFs({ log }) {
 /** Provides actionlint, which checks the GitHub workflows. Throws as `ensureCondaProgram` does. */
 export function ensureActionlint({ log }) {
   return ensureCondaProgram({ program: 'actionlint', title: 'actionlint', spec: 'actionlint=1.7', log });
+}
+
+/** Provides the fence agents, and an IPMI and a Redfish server for them. Throws as `ensurePythonProgram` does. */
+export async function ensureBmcEmulators({ log }) {
+  await installPrograms(bmcPrograms, { log });
+  await ensurePythonProgram({ program: 'sushy-emulator', title: 'sushy-tools', version: '2.2.0', log });
 }
 
 /** Provides Cloudbase-Init, and mtools, with which it reads a seed. Throws as `ensurePythonProgram` does. */

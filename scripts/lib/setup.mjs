@@ -16,7 +16,7 @@ import { ensureNodeModules } from './node-modules.mjs';
 import { ensureGo, ensureOpenTofu } from './opentofu.mjs';
 import { canInstallPackages, provideTool } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
-import { ensureActionlint, ensureCloudbaseInit, ensureSeaweedFs } from './provide-program.mjs';
+import { ensureActionlint, ensureBmcEmulators, ensureCloudbaseInit, ensureSeaweedFs } from './provide-program.mjs';
 import { ensureQemu10 } from './qemu-10.mjs';
 import { ensureRealHostImage } from './real-host.mjs';
 import { ensureRestic, ensureResticVersions } from './restic.mjs';
@@ -68,6 +68,7 @@ const tools = [
   { need: 'guestfs', ensure: ensureGuestfsAppliance, skips: 'File restore tests' },
   { need: 'importTools', ensure: ensureImportTools, skips: 'Tests with libvirt and a second VMA reader' },
   { need: 'cloudbaseInit', ensure: ensureCloudbaseInit, skips: 'Tests with Cloudbase-Init' },
+  { need: 'bmc', ensure: ensureBmcEmulators, skips: 'Tests with emulated BMCs' },
   { need: 'openTofu', ensure: ensureOpenTofu, skips: 'Provider tests' },
   { need: 'seaweedFs', ensure: ensureSeaweedFs, skips: 'Tests of S3 Object Lock' },
   { need: 'actionlint', ensure: ensureActionlint, skips: 'Checks of the workflows' },

@@ -68,6 +68,15 @@ export const acmePrograms = {
   pebble: 'pebble',
 };
 
+/** The programs that control a BMC, and an IPMI server. */
+export const bmcPrograms = {
+  '/usr/sbin/fence_ipmilan': 'fence-agents',
+  '/usr/lib/python3/dist-packages/requests': 'python3-requests',
+  ipmi_sim: 'openipmi',
+  ipmitool: 'ipmitool',
+  openssl: 'openssl',
+};
+
 /** The programs that run Debian hosts with systemd as containers. */
 export const podmanPrograms = { debootstrap: 'debootstrap', ip: 'iproute2', podman: 'podman', runc: 'runc' };
 

@@ -38,7 +38,9 @@ test.describe('hosts, of which one is dead', () => {
 
   test('have a page whose tabs keep their URL', async ({ page, problems }) => {
     await row(page, 'host-0').getByRole('link', { name: 'host-0', exact: true }).click();
-    await expect(tabs(page)).toHaveText('Summary VMs Disks Network Devices Updates Configuration Logs'.split(' '));
+    await expect(tabs(page)).toHaveText(
+      'Summary VMs Disks Network Devices Updates Power Configuration Logs'.split(' '),
+    );
     await expect(page.getByRole('region', { name: 'If this host fails' })).toBeVisible();
     await expect(page.getByRole('region', { name: 'Summary' })).not.toContainText(ETCD_TERMS);
     await expect(button(page, 'About networking')).toHaveAccessibleDescription(/Port forwarding only/);

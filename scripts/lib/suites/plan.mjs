@@ -189,6 +189,7 @@ const filesByNeed = {
   guestfs: /file-restore\.drill/,
   importTools: /independent-readers\.int/,
   cloudbaseInit: /seed-windows\.int/,
+  bmc: /contracts\/bmc\.int/,
   openTofu: /(opentofu|drills\/release)\.e2e/,
   release: /drills\/release\.e2e/,
   actionlint: /workflows\.e2e/,

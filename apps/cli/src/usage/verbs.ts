@@ -27,7 +27,7 @@ const VERBS: Readonly<Record<Impact, string>> = {
     password port-forward prune put rename resize resume retry run scan set ssh start test unset upload use`,
   interrupts: `2fa cancel connect-lan database detach drain ha leader maintenance migrate move pause protect rebalance reboot rejoin
     repair reset-password restart rotate shutdown stop take-over unlink update upgrade`,
-  forces: `confirm-off`,
+  forces: `confirm-off power`,
   destroys: `add-disk apply create-pool delete delete-pool discard rebuild remove remove-disk remove-host replace replace-disk
     restore restore-records revert revoke undo wipe`,
 };

@@ -50,6 +50,7 @@ const NEEDS_DEVICES = 'It requires the PCI and USB devices of a host, which only
 
 /** The forms that no drill submits, with the reason. */
 const EXCEPTIONS = {
+  'hosts/BmcDialog': 'It requires a BMC and the DMI data of its host. A page test submits it to a simulated cluster.',
   'hosts/CreatePoolDialog': NEEDS_HOST_SERVICE,
   'hosts/EditDeviceDialog': NEEDS_DEVICES,
   'hosts/InterfaceDialog': NEEDS_HOST_SERVICE,

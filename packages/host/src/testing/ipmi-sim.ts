@@ -5,7 +5,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { exec } from '@quorate/kit/exec';
 
-export const IPMI_SIM_LOGIN = { username: 'admin', password: 'a secret $1' };
+export const IPMI_SIM_LOGIN = { username: 'admin', password: 'test;secret-1' };
 
 type IpmiSimOptions = {
   /** A directory for the configuration and the state. */
@@ -42,7 +42,7 @@ export const startIpmiSim = async ({ dir, address, port, uuid, chassisControl, e
     await exited;
   };
   const session = ['-I', 'lanplus', '-H', address, '-p', String(port), '-U', username, '-P', password, '-N', '1'];
-  const [probe = '', ...probeArgs] = [...enter, 'ipmitool', ...session, 'mc', 'info'];
+  const [probe = '', ...probeArgs] = [...enter, 'ipmitool', ...session, '-C', '3', 'mc', 'info'];
   for (let attempt = 0; attempt < 3; attempt += 1)
     if ((await exec(probe, probeArgs, { timeoutMs: 60_000 })).code === 0) return { stop };
   await stop();

@@ -306,6 +306,7 @@ const EXAMPLE_QUERIES: Readonly<Record<string, string>> = {
   'v1/network-explain': 'from=web1&to=db1&port=5432',
   'disk-pools/fast': `uuid=${VM_ID}`,
   'host-operation/plan': 'kind=reboot&name=n1',
+  'power/plan': 'action=cycle',
   'ca/successor': 'of=sha256:…',
   'records/value': 'path=schedules/nightly',
   'records/last-seen': 'path=schedules/nightly',

@@ -21,6 +21,7 @@ import { HostState } from './host-facts';
 import { HostSummary } from './host-summary';
 import { LogPanel } from './log-panel';
 import { HostNetworkPanel } from './network-panel';
+import { PowerPanel } from './power-panel';
 import { SystemPanel } from './system-panel';
 import { useHostActions } from './use-host-actions';
 import { useHosts } from './use-hosts';
@@ -52,6 +53,7 @@ export const HostView = ({ name, notice, summary, vms }: HostViewProps) => {
   const tabs = [
     ...(host?.node || !areNodesKnown ? [{ tab: 'vms', label: 'VMs', content: vms }] : []),
     ...(isAdmin ? listSystemTabs(name) : []),
+    ...(isAdmin ? [{ tab: 'power', label: 'Power', content: host && <PowerPanel host={host} /> }] : []),
     { tab: 'configuration', label: 'Configuration', content: host && <ConfigurationPanel host={host} /> },
     { tab: 'logs', label: 'Logs', content: <LogPanel host={name} /> },
   ];
