@@ -1,5 +1,3 @@
-'use client';
-
 import type { RoleHolder } from '@quorate/core/access/project-access';
 import { canManageProject } from '@quorate/core/access/project-access';
 import type { AccessRule, Role } from '@quorate/core/access/role';

@@ -1,5 +1,3 @@
-'use client';
-
 // The pages that a user with the member role sees in place of the pages about the whole cluster.
 
 import { ApiTokensPanel } from '../features/access/api-tokens-panel';

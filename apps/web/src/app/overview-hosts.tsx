@@ -1,5 +1,3 @@
-'use client';
-
 import type { HostFailure } from '@quorate/core/api/safety';
 import type { Member } from '@quorate/core/cluster/member';
 import { listFailureEffects, toHostUsage } from '@quorate/core/safety/describe-safety';

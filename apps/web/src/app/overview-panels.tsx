@@ -1,5 +1,3 @@
-'use client';
-
 import { createLazyDialog } from '../components/lazy-dialog';
 import { EventsPanel } from '../features/events/events-panel';
 import { ExampleOffer } from '../features/overview/example-offer';

@@ -1,5 +1,3 @@
-'use client';
-
 import { Plus } from 'lucide-react';
 import { Suspense } from 'react';
 import { Problems } from '../features/overview/problems';

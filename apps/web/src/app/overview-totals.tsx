@@ -1,5 +1,3 @@
-'use client';
-
 import type { VmSummary } from '@quorate/core/api/vm-summary';
 import { RECENT_BACKUP_DAYS } from '@quorate/core/safety/backup-gap';
 import { toHostUsage } from '@quorate/core/safety/describe-safety';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { Role } from '@quorate/core/access/role';
 /**
  * The table of all pages. `navigation.ts` arranges them in entries and tabs.

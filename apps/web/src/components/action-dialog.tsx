@@ -1,5 +1,3 @@
-'use client';
-
 import type { AccessRule } from '@quorate/core/access/role';
 import type { LucideIcon } from 'lucide-react';
 import { type ComponentProps, type ReactNode, useState } from 'react';

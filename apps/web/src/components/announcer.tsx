@@ -1,5 +1,3 @@
-'use client';
-
 type AnnouncerProps = {
   /** The latest change to announce to screen readers, or an empty string. */
   readonly text: string;

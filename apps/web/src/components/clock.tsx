@@ -1,5 +1,3 @@
-'use client';
-
 // A shared clock for relative times such as "3 min ago", adjusted to the serving replica's time.
 
 import { createContext, type ReactNode, useContext, useEffect, useState } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 // Small components shared by the pages for VMs, nodes, storage, images and networks: links, error and job notices,
 // usage meters and table helpers.
 

@@ -1,5 +1,3 @@
-'use client';
-
 import { type QueryFilters, useQueryClient } from '@tanstack/react-query';
 import { useRef } from 'react';
 import { type Trpc, useApi, useTRPC } from '../lib/api-context';

@@ -1,5 +1,3 @@
-'use client';
-
 import { PowerOff } from 'lucide-react';
 import { Notice } from '../ui/notice';
 import { ConfirmDialog } from './confirm-dialog';

@@ -1,5 +1,3 @@
-'use client';
-
 // Shows what happens if one host fails. The overview lists the effects for each host, and a host's page lists its VMs.
 
 import type { HostFailure, StrandedVm } from '@quorate/core/api/safety';

@@ -1,5 +1,3 @@
-'use client';
-
 import { useIsMember } from '../lib/project-context';
 import { LINK_CLASSES } from './compute-components';
 import { PageLink } from './page-link';

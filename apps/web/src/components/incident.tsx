@@ -1,5 +1,3 @@
-'use client';
-
 // Shows incidents in the status line of every page, and as cards on the Overview and Incidents pages.
 
 import type { Incident, NextStep } from '@quorate/core/api/incidents';

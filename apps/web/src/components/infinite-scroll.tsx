@@ -1,5 +1,3 @@
-'use client';
-
 // Infinite scrolling for filtered lists, which pauses when a search keeps returning empty pages.
 
 import { useState } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import type { AnyResource, SetMetadataInput } from '@quorate/core/api/resources';
 import { Save } from 'lucide-react';

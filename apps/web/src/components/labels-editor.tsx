@@ -1,5 +1,3 @@
-'use client';
-
 // The action "Edit labels…". The dialog is loaded on demand.
 
 import type { AnyResource } from '@quorate/core/api/resources';

@@ -1,5 +1,3 @@
-'use client';
-
 // Helpers for dialogs whose code is loaded on demand.
 
 import { LoaderCircle } from 'lucide-react';

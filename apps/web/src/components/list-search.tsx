@@ -1,5 +1,3 @@
-'use client';
-
 // The search field for lists. The search text is stored in the URL's `search` parameter.
 
 import { SearchX } from 'lucide-react';

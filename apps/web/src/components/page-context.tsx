@@ -1,5 +1,3 @@
-'use client';
-
 // The context that `AppFrame` provides to every page.
 
 import type { AccessRule, Role } from '@quorate/core/access/role';

@@ -1,5 +1,3 @@
-'use client';
-
 // Components for creating a resource in a project, and for showing the project's quotas.
 
 import { canManageProject } from '@quorate/core/access/project-access';

@@ -1,5 +1,3 @@
-'use client';
-
 // The action Protect: shows its plan, starts the operation and follows it.
 
 import { isTaskOpen, type Task } from '@quorate/core/api/tasks';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { ServingState } from '@quorate/client/replica-selector';
 import { ArrowLeftRight, Undo2, X } from 'lucide-react';
 import { Button } from '../ui/button';

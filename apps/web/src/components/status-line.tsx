@@ -1,5 +1,3 @@
-'use client';
-
 // The status line at the top of every page. It shows the most important message, and the others on request.
 
 import { ChevronDown, ChevronUp, type LucideIcon } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { Power } from 'lucide-react';
 import { useState } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 import { describeDisarmedHostRisk } from '@quorate/core/cluster-backups/recovery/generation';
 import { Power } from 'lucide-react';
 import { ConfirmDialog } from './confirm-dialog';

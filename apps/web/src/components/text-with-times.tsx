@@ -1,5 +1,3 @@
-'use client';
-
 import { Fragment } from 'react';
 import { formatRawAmounts } from '../lib/format';
 import { replaceCommands } from '../lib/replace-commands';

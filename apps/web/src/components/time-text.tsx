@@ -1,5 +1,3 @@
-'use client';
-
 // Components that display absolute and relative times.
 
 import { formatPast, formatRelative, formatShortTime, formatTimestamp } from '../lib/format';

@@ -1,5 +1,3 @@
-'use client';
-
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { lostSecretAdvice } from '../lib/lost-secret';
 import { dismissChange, type UnconfirmedChange, unconfirmedChangesQuery } from '../lib/unconfirmed-changes';

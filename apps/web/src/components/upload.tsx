@@ -1,5 +1,3 @@
-'use client';
-
 // Uploads a local file to the cluster's replicated file store, with progress reporting.
 
 import { sha256 as sha256Hash } from '@noble/hashes/sha2.js';

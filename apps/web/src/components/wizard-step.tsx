@@ -1,5 +1,3 @@
-'use client';
-
 import { Check } from 'lucide-react';
 import { type ReactNode, useEffect, useId, useRef } from 'react';
 

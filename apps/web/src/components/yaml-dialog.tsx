@@ -1,5 +1,3 @@
-'use client';
-
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { Download, Pencil } from 'lucide-react';
 import { navigate } from '../lib/navigate';

@@ -1,5 +1,3 @@
-'use client';
-
 // The action "View as YAML". The dialog and the YAML library are loaded on demand.
 
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';

@@ -1,5 +1,3 @@
-'use client';
-
 // Provides the API client and the query cache of the current session to React components.
 
 import type { QuorateClient, ServingView } from '@quorate/client/quorate-client';

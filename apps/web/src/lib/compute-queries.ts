@@ -1,5 +1,3 @@
-'use client';
-
 import { canManageProject } from '@quorate/core/access/project-access';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from './api-context';

@@ -1,5 +1,3 @@
-'use client';
-
 // Code splitting with failover. A lazy component loads its code from another replica if the replica that served the
 // page does not respond.
 

@@ -1,5 +1,3 @@
-'use client';
-
 import { withoutTrailingSlashes } from '@quorate/core/text/strings';
 
 /**

@@ -1,5 +1,3 @@
-'use client';
-
 // User preferences, such as the theme, that are stored in the browser's `localStorage`.
 
 import { useSyncExternalStore } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 // The project that the user has selected, and the user's roles in projects. See "Projects" in apps/web/README.md.
 
 import type { RoleHolder } from '@quorate/core/access/project-access';

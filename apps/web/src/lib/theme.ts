@@ -1,5 +1,3 @@
-'use client';
-
 // The color theme preference.
 
 import { useEffect } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 // The hook through which the dashboard makes changes. It wraps `useMutation` and adds idempotency keys.
 
 import { createIdempotencyKey } from '@quorate/client/idempotency-key';

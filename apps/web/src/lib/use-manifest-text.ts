@@ -1,5 +1,3 @@
-'use client';
-
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { useQuery } from '@tanstack/react-query';
 import { stringify } from 'yaml';

@@ -1,5 +1,3 @@
-'use client';
-
 import { useCallback, useSyncExternalStore } from 'react';
 
 /** Matches screens below Tailwind's `sm` breakpoint, where tables are shown as cards. */

@@ -1,5 +1,3 @@
-'use client';
-
 // Hooks that keep UI state in the URL's query string, so that a view can be bookmarked and shared.
 
 import { useSearchParams } from 'next/navigation';

@@ -1,5 +1,3 @@
-'use client';
-
 import { LoaderCircle, type LucideIcon } from 'lucide-react';
 import { type ComponentProps, useId } from 'react';
 import { Tooltip } from './tooltip';

@@ -1,5 +1,3 @@
-'use client';
-
 // The menu that shows and hides the columns of a `DataTable`, and the preference that stores the choice.
 
 import { Menu } from '@base-ui/react/menu';

@@ -1,5 +1,3 @@
-'use client';
-
 // The table that all lists of the dashboard use. TanStack Table sorts the rows and tracks the visible columns.
 
 import {

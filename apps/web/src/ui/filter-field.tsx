@@ -1,5 +1,3 @@
-'use client';
-
 import { type ComponentProps, useEffect, useId, useRef, useState } from 'react';
 
 /** The delay between the last keystroke and the call to `onValue`. */

@@ -1,5 +1,3 @@
-'use client';
-
 import { type ReactNode, useId } from 'react';
 
 /** One option. Options with a `group` are listed under that heading, after the other options. */

@@ -1,5 +1,3 @@
-'use client';
-
 // The sort order of a table, and how the URL stores it.
 
 import { createContext, useContext, useState } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 import { type ComponentProps, type ReactNode, useId } from 'react';
 
 type TextAreaProps = Omit<ComponentProps<'textarea'>, 'className' | 'id' | 'onChange'> & {

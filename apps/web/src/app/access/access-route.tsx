@@ -1,5 +1,3 @@
-'use client';
-
 import { PageSection } from '../../components/page-section';
 import { ApiTokensPanel } from '../../features/access/api-tokens-panel';
 import { SessionsPanel } from '../../features/access/sessions-panel';

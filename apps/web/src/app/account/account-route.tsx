@@ -1,5 +1,3 @@
-'use client';
-
 import { AccountPage } from '../../features/session/account-page';
 import { AppFrame } from '../app-frame';
 

@@ -1,5 +1,3 @@
-'use client';
-
 import { useSearchParams } from 'next/navigation';
 import type { PageContext } from '../../components/page-context';
 import { AdoptWizard } from '../../features/add-host/adopt-wizard';

@@ -1,5 +1,3 @@
-'use client';
-
 import { AlertsPage } from '../../features/alerts/alerts-page';
 import { AppFrame } from '../app-frame';
 

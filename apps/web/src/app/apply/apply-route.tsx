@@ -1,5 +1,3 @@
-'use client';
-
 import { ApplyPage } from '../../features/manifests/apply-page';
 import { AppFrame } from '../app-frame';
 

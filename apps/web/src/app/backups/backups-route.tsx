@@ -1,5 +1,3 @@
-'use client';
-
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { REPORTED_BACKUP_CODES } from '../../features/backups/backup-banner';
 import { ClusterBackupDestinations } from '../../features/backups/backup-destinations-panel';

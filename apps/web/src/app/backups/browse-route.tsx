@@ -1,5 +1,3 @@
-'use client';
-
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
 import { BrowseView } from '../../features/browse/browse-view';
 import { AppFrame } from '../app-frame';

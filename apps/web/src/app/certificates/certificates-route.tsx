@@ -1,5 +1,3 @@
-'use client';
-
 import { CertificatesPage } from '../../features/certificates/certificates-page';
 import { AppFrame } from '../app-frame';
 

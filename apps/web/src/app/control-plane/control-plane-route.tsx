@@ -1,5 +1,3 @@
-'use client';
-
 import { ChevronDown, ChevronRight } from 'lucide-react';
 import { useEffect, useRef } from 'react';
 import { LoadingBoundary } from '../../components/lazy-dialog';

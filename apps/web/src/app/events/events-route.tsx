@@ -1,5 +1,3 @@
-'use client';
-
 import { LogPanel } from '../../features/events/log-panel';
 import { useProject } from '../../lib/project-context';
 import { AppFrame } from '../app-frame';

@@ -1,5 +1,3 @@
-'use client';
-
 import { FilesPanel } from '../../features/files/files-panel';
 import { AppFrame } from '../app-frame';
 

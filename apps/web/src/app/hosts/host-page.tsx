@@ -1,5 +1,3 @@
-'use client';
-
 import { HostFailurePanel } from '../../components/host-failure';
 import { LoadingBoundary } from '../../components/lazy-dialog';
 import { OperationCards } from '../../components/tasks/task-details';

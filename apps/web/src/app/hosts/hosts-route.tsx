@@ -1,5 +1,3 @@
-'use client';
-
 import { useSearchParams } from 'next/navigation';
 import { OperationCards } from '../../components/tasks/task-details';
 import { AddHostButton } from '../../features/add-host/add-host-button';

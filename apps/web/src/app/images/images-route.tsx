@@ -1,5 +1,3 @@
-'use client';
-
 import { CatalogImagesPanel, CatalogSourcesPanel } from '../../features/vms/catalog-panel';
 import { ImagesPanel } from '../../features/vms/images-panel';
 import { AppFrame } from '../app-frame';

@@ -1,5 +1,3 @@
-'use client';
-
 import { useSearchParams } from 'next/navigation';
 import { IncidentList, IncidentView } from '../../features/alerts/incident-pages';
 import { AppFrame } from '../app-frame';

@@ -1,5 +1,3 @@
-'use client';
-
 import { Plus } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
 import { PageSection } from '../../components/page-section';

@@ -1,5 +1,3 @@
-'use client';
-
 import { KeysPanel } from '../../features/kv/keys-panel';
 import { AppFrame } from '../app-frame';
 

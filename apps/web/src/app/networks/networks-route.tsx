@@ -1,5 +1,3 @@
-'use client';
-
 import { parseFullName } from '@quorate/core/resources/names';
 import { useSearchParams } from 'next/navigation';
 import { ConnectLanButton } from '../../features/hosts/connect-lan';

@@ -1,5 +1,3 @@
-'use client';
-
 import { ProjectsPanel } from '../../features/projects/projects-panel';
 import { AppFrame } from '../app-frame';
 

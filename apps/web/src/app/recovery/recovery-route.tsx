@@ -1,5 +1,3 @@
-'use client';
-
 import { RecoveryKitPanel } from '../../features/recovery/recovery-kit-panel';
 import { RecoveryPanel } from '../../features/recovery/recovery-panel';
 import { SiteRecoveryPanel } from '../../features/vms/backups/site-recovery-panel';

@@ -1,5 +1,3 @@
-'use client';
-
 import { SettingsPage } from '../../features/settings/settings-page';
 import { AppFrame } from '../app-frame';
 

@@ -1,5 +1,3 @@
-'use client';
-
 import { LogOut, Monitor, Moon, Sun, UserCog } from 'lucide-react';
 import { PageLink } from '../../components/page-link';
 import { usePreference } from '../../lib/preference';

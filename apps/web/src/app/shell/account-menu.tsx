@@ -1,5 +1,3 @@
-'use client';
-
 import { CircleUser } from 'lucide-react';
 import { useId, useRef } from 'react';
 import { createLazyDialog } from '../../components/lazy-dialog';

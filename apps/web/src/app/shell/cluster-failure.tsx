@@ -1,5 +1,3 @@
-'use client';
-
 import { RotateCw } from 'lucide-react';
 import { FailureDetails } from '../../components/failure-notice';
 import type { ApiFailure } from '../../lib/api-failure';

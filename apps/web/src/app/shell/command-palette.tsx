@@ -1,5 +1,3 @@
-'use client';
-
 import { Dialog as Base } from '@base-ui/react/dialog';
 import { CornerDownLeft, type LucideIcon, Search } from 'lucide-react';
 import { type KeyboardEvent, useId, useRef, useState } from 'react';

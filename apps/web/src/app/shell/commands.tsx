@@ -1,5 +1,3 @@
-'use client';
-
 import type { Member } from '@quorate/core/cluster/member';
 import { Search } from 'lucide-react';
 import { useEffect, useEffectEvent, useRef, useState } from 'react';

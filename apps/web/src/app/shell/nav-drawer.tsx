@@ -1,5 +1,3 @@
-'use client';
-
 import { Menu, X } from 'lucide-react';
 import { useRef } from 'react';
 import { BrandMark } from '../../components/brand-mark';

@@ -1,5 +1,3 @@
-'use client';
-
 import { PageLink } from '../../components/page-link';
 import { useCurrentUser } from '../../lib/session/session-context';
 import { findView, listNavGroups, type NavEntry } from '../navigation';

@@ -1,5 +1,3 @@
-'use client';
-
 import { Globe } from 'lucide-react';
 import { usePathname, useSearchParams } from 'next/navigation';
 import type { ReactNode } from 'react';

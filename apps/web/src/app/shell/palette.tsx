@@ -1,5 +1,3 @@
-'use client';
-
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Member } from '@quorate/core/cluster/member';
 import { queryOptions, useQuery } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 import { FolderKanban } from 'lucide-react';
 import { replaceQuery } from '../../lib/navigate';
 import { useProjectSelection, useProjects } from '../../lib/project-context';

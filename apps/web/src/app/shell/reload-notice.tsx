@@ -1,5 +1,3 @@
-'use client';
-
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { RotateCw, X } from 'lucide-react';
 import { useState } from 'react';

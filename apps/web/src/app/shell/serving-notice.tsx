@@ -1,5 +1,3 @@
-'use client';
-
 import { useState } from 'react';
 import { detectHomeReplicaChange } from '../../components/describe-serving';
 import { ServingBanner } from '../../components/serving-banner';

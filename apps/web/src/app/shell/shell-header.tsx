@@ -1,5 +1,3 @@
-'use client';
-
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { BookOpen } from 'lucide-react';
 import { Suspense } from 'react';

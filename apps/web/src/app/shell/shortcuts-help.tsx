@@ -1,5 +1,3 @@
-'use client';
-
 import { useCurrentUser } from '../../lib/session/session-context';
 import { Button } from '../../ui/button';
 import { Dialog } from '../../ui/dialog';

@@ -1,5 +1,3 @@
-'use client';
-
 // The messages that `AppFrame` adds to the status line on every page when the cluster has a problem.
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { useEffect, useRef, useState } from 'react';
 import { describeChanges } from './describe-changes';

@@ -1,5 +1,3 @@
-'use client';
-
 import { useNow } from '../../components/clock';
 import { useServing } from '../../lib/api-context';
 import { isRestoring, isStaleStatus } from '../../lib/live/freshness';

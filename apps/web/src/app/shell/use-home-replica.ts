@@ -1,5 +1,3 @@
-'use client';
-
 import { useEffect, useState } from 'react';
 import { useServing } from '../../lib/api-context';
 import { useLive } from '../../lib/live/live-context';

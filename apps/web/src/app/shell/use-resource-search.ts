@@ -1,5 +1,3 @@
-'use client';
-
 // Searches the cluster's resources (VMs, users, backups, jobs and others) for the command palette.
 
 import type { AccessRule, Role } from '@quorate/core/access/role';

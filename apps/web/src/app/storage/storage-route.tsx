@@ -1,5 +1,3 @@
-'use client';
-
 import { useSearchParams } from 'next/navigation';
 import { LoadingBoundary } from '../../components/lazy-dialog';
 import { lazyPoolCharts } from '../../features/metrics/lazy-pool-charts';

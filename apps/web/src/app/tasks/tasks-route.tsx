@@ -1,5 +1,3 @@
-'use client';
-
 import { describeTaskProgress, isTaskOpen, type Task } from '@quorate/core/api/tasks';
 import { ListChecks } from 'lucide-react';
 import { LINK_CLASSES } from '../../components/compute-components';

@@ -1,5 +1,3 @@
-'use client';
-
 import { canViewProject } from '@quorate/core/access/project-access';
 import { parseFullName } from '@quorate/core/resources/names';
 import { Lock } from 'lucide-react';

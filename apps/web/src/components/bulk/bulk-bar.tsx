@@ -1,5 +1,3 @@
-'use client';
-
 import { useState } from 'react';
 import { formatCount, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';

@@ -1,5 +1,3 @@
-'use client';
-
 import { createIdempotencyKey } from '@quorate/client/idempotency-key';
 import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { type ApiFailure, isOutcomeUnknown, toApiFailure } from '../../lib/api-failure';

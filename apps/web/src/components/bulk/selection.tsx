@@ -1,5 +1,3 @@
-'use client';
-
 // The row selection state and checkboxes for lists that support bulk actions.
 
 import { type ReactNode, useState } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 /** The input components of `ui/`, connected to a react-hook-form form. */
 import type { ComponentProps, ReactNode } from 'react';
 import { type Control, type FieldPath, type FieldValues, useController } from 'react-hook-form';

@@ -1,5 +1,3 @@
-'use client';
-
 import { type ComponentProps, useEffect, useRef } from 'react';
 import { type FieldValues, FormProvider, get, type UseFormReturn } from 'react-hook-form';
 import { FieldError } from './fields';

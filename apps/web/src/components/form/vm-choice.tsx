@@ -1,5 +1,3 @@
-'use client';
-
 // Chooses the VMs of a backup policy or a security group: by ticking them, all of them, or by label.
 // `@quorate/core/resources/membership` describes how ticked VMs are stored.
 

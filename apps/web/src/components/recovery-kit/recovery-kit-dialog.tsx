@@ -1,5 +1,3 @@
-'use client';
-
 import { CreateRecoveryKitInputSchema } from '@quorate/core/api/recovery-kit';
 import { useQueryClient } from '@tanstack/react-query';
 import { Download } from 'lucide-react';

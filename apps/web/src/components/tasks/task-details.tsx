@@ -1,5 +1,3 @@
-'use client';
-
 // The steps, the result and the buttons of a task, in the task log and on the page that the task belongs to.
 
 import { describeTaskProgress, isTaskOpen, type Task, type TaskState } from '@quorate/core/api/tasks';

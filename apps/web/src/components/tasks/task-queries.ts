@@ -1,5 +1,3 @@
-'use client';
-
 // The queries of the task log. All pages share one list.
 
 import { isTaskOpen, type OperationGroup, type Task } from '@quorate/core/api/tasks';

@@ -1,5 +1,3 @@
-'use client';
-
 // TanStack Query options for the users, API tokens and sessions on the Access control page.
 
 import { type QueryFilters, useQueryClient } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { ApiToken } from '@quorate/core/api/access';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Ban, KeyRound } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { ProjectRoles, Role, Scope } from '@quorate/core/access/role';
 import { findScopeWarning } from '@quorate/core/access/role';
 import { CreateApiTokenInputSchema } from '@quorate/core/api/access';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { ProjectRoles, Role } from '@quorate/core/access/role';
 import { CreateUserInputSchema } from '@quorate/core/api/access';
 import { UserPlus } from 'lucide-react';

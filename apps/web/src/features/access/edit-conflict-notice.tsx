@@ -1,5 +1,3 @@
-'use client';
-
 import type { User } from '@quorate/core/api/access';
 import { useQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';

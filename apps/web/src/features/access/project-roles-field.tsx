@@ -1,5 +1,3 @@
-'use client';
-
 import { getGrantedRole, hasProjectRole } from '@quorate/core/access/project-access';
 import { PROJECT_ROLES, type ProjectRole, type ProjectRoles, type Role } from '@quorate/core/access/role';
 import { useController, useWatch } from 'react-hook-form';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { Role } from '@quorate/core/access/role';
 import { useId } from 'react';
 import { capitalize } from '../../lib/format';

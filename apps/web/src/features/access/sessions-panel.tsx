@@ -1,5 +1,3 @@
-'use client';
-
 import type { Session } from '@quorate/core/api/access';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { LogOut, MonitorSmartphone } from 'lucide-react';

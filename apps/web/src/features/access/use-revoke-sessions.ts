@@ -1,5 +1,3 @@
-'use client';
-
 import { createIdempotencyKey } from '@quorate/client/idempotency-key';
 import { type ApiClient, useApi } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';

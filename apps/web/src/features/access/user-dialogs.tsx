@@ -1,5 +1,3 @@
-'use client';
-
 // Confirmation dialogs for administrative actions on a user: reset the password, disable, delete and revoke sessions.
 
 import type { User } from '@quorate/core/api/access';

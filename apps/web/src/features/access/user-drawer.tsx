@@ -1,5 +1,3 @@
-'use client';
-
 import type { User } from '@quorate/core/api/access';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Ban, KeyRound, LockOpen, LogOut, Trash2, Undo2 } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { User } from '@quorate/core/api/access';
 import { UpdateUserInputSchema } from '@quorate/core/api/access';
 import { Save } from 'lucide-react';

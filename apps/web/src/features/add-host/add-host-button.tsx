@@ -1,5 +1,3 @@
-'use client';
-
 import { Plus } from 'lucide-react';
 import { usePageContext } from '../../components/page-context';
 import { navigate } from '../../lib/navigate';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { AdoptInput } from '@quorate/core/api/adopt';
 import type { UseFormReturn } from 'react-hook-form';
 import { FormCheckbox, FormText } from '../../components/form/fields';

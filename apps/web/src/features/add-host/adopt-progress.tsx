@@ -1,5 +1,3 @@
-'use client';
-
 import type { AdoptState } from '@quorate/core/api/adopt';
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import { useQuery } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 // The query and the mutation that the wizard uses to adopt a running host.
 
 import type { AdoptInput, AdoptState } from '@quorate/core/api/adopt';

@@ -1,5 +1,3 @@
-'use client';
-
 import { ArrowDownToLine, SearchCheck } from 'lucide-react';
 import { useId } from 'react';
 import { JoinCheckList } from '../../components/check-list';

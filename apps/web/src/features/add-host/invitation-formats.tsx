@@ -1,5 +1,3 @@
-'use client';
-
 import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { useState } from 'react';

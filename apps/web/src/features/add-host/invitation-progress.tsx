@@ -1,5 +1,3 @@
-'use client';
-
 import { LoaderCircle, RotateCcw } from 'lucide-react';
 import { useNow } from '../../components/clock';
 import type { PageContext } from '../../components/page-context';

@@ -1,5 +1,3 @@
-'use client';
-
 import { KeyRound } from 'lucide-react';
 import { useId } from 'react';
 import { FailureNotice } from '../../components/failure-notice';

@@ -1,5 +1,3 @@
-'use client';
-
 import { CheckDetails, FinishedJoin, JoinInProgress } from '../../components/join-outcome';
 import { PageLink } from '../../components/page-link';
 import { TextWithTimes } from '../../components/text-with-times';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { ReactNode } from 'react';
 import { Help } from '../../components/help';
 import { Panel } from '../../ui/panel';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { JoinToken } from '@quorate/core/api/join-tokens';
 import { Ban } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';

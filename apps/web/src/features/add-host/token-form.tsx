@@ -1,5 +1,3 @@
-'use client';
-
 import { CreateJoinTokenInputSchema, JOIN_TOKEN_MAX_USES, NODE_TOKEN_MAX_USES } from '@quorate/core/api/join-tokens';
 import { REUSED_NAME_NOTICE } from '@quorate/core/text/pool-access';
 import { FormSelect, FormText } from '../../components/form/fields';

@@ -1,5 +1,3 @@
-'use client';
-
 // The queries and mutations for join tokens.
 
 import type { CreateJoinTokenInputSchema, CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';

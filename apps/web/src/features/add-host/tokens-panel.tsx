@@ -1,5 +1,3 @@
-'use client';
-
 import type { JoinToken } from '@quorate/core/api/join-tokens';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Ban } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { AdoptInput, AdoptState } from '@quorate/core/api/adopt';
 import { useState } from 'react';
 import type { UseFormReturn } from 'react-hook-form';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { JoinToken } from '@quorate/core/api/join-tokens';
 import { useQuery } from '@tanstack/react-query';
 import { useEffect, useState } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs of the Alerts page, which create, edit and delete an alert channel, and mute an alert.
 
 import type { Channel, ChannelKind } from '@quorate/core/api/alert-channels';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { Channel } from '@quorate/core/api/alert-channels';
 import type { Mute } from '@quorate/core/api/alerts';
 import type { HealthCheckCode } from '@quorate/core/health/catalog';

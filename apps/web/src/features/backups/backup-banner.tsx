@@ -1,5 +1,3 @@
-'use client';
-
 // The status messages of the Backups page, with buttons that fix the reported problems.
 
 import type { BackupStatus } from '@quorate/core/cluster-backups/snapshots/reports';

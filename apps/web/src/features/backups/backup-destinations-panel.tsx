@@ -1,5 +1,3 @@
-'use client';
-
 // Shows where cluster backups are stored: the object store, and the directory of each host.
 
 import type { BackupStatus } from '@quorate/core/cluster-backups/snapshots/reports';

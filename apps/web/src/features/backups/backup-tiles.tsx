@@ -1,5 +1,3 @@
-'use client';
-
 import type { BackupStatus } from '@quorate/core/cluster-backups/snapshots/reports';
 import { CalendarClock, Copy, type LucideIcon, ShieldCheck, Timer } from 'lucide-react';
 import type { ReactNode } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { useQuery } from '@tanstack/react-query';
 import { usePageContext } from '../../components/page-context';

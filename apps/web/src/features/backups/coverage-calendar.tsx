@@ -1,5 +1,3 @@
-'use client';
-
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { type KeyboardEvent, useId, useMemo, useRef, useState } from 'react';
 import { useNow } from '../../components/clock';

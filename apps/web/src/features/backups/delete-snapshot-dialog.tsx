@@ -1,5 +1,3 @@
-'use client';
-
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { Trash2 } from 'lucide-react';
 import { useState } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { RowButton } from '../../components/compute-components';
 import { FailureNotice, ReadFailure } from '../../components/failure-notice';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { Job } from '@quorate/core/api/jobs';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { useQueries, useQuery, useQueryClient } from '@tanstack/react-query';

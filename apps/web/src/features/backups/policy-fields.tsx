@@ -1,5 +1,3 @@
-'use client';
-
 // The field groups of the backup policy form. They must be rendered inside a form with `PolicyValues`.
 
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';

@@ -1,5 +1,3 @@
-'use client';
-
 import { toClientError } from '@quorate/client/client-error';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';

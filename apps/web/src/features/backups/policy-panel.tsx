@@ -1,5 +1,3 @@
-'use client';
-
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';
 import { useQuery } from '@tanstack/react-query';

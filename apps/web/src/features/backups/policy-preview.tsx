@@ -1,5 +1,3 @@
-'use client';
-
 import type { BackupPolicyPreview } from '@quorate/core/api/backup-policy';
 import { TimeText } from '../../components/time-text';
 import { formatList, formatPlural } from '../../lib/format';

@@ -1,5 +1,3 @@
-'use client';
-
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { isOffSite } from '@quorate/core/cluster-backups/snapshots/off-site-location';
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';

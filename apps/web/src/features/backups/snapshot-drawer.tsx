@@ -1,5 +1,3 @@
-'use client';
-
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { useQuery } from '@tanstack/react-query';
 import { ReadFailure } from '../../components/failure-notice';

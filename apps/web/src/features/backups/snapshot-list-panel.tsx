@@ -1,5 +1,3 @@
-'use client';
-
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { useQueryClient } from '@tanstack/react-query';
 import { Archive, FilterX, Trash2, Upload } from 'lucide-react';

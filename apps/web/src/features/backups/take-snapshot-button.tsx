@@ -1,5 +1,3 @@
-'use client';
-
 import { useQueryClient } from '@tanstack/react-query';
 import { Camera } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';

@@ -1,5 +1,3 @@
-'use client';
-
 import { Camera } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { useQueryParams } from '../../lib/use-query-params';

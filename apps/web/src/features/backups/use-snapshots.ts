@@ -1,5 +1,3 @@
-'use client';
-
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { useEffect, useMemo } from 'react';

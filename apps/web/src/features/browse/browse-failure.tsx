@@ -1,5 +1,3 @@
-'use client';
-
 import { toClientError } from '@quorate/client/client-error';
 import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';

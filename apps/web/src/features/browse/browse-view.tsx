@@ -1,5 +1,3 @@
-'use client';
-
 /**
  * The backup browser. It lists the records in a cluster backup by type, and compares them with the live data or another
  * backup. It only reads; the page passes in the dialog that restores records. The state is stored in the URL, so that a

@@ -1,5 +1,3 @@
-'use client';
-
 import { PageLink } from '../../components/page-link';
 import { formatCount, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';

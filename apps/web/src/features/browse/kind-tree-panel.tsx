@@ -1,5 +1,3 @@
-'use client';
-
 import { PageLink } from '../../components/page-link';
 import { formatBytes, formatCount } from '../../lib/format';
 import { Panel } from '../../ui/panel';

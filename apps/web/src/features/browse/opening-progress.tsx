@@ -1,5 +1,3 @@
-'use client';
-
 import { useEffect, useState } from 'react';
 import { formatRoundTrip } from '../../lib/format';
 import { ProgressBar } from '../../ui/progress-bar';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { CompareRecordOutput } from '@quorate/core/api/browse';
 import { useQuery } from '@tanstack/react-query';
 import { useMemo } from 'react';

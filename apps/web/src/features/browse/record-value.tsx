@@ -1,5 +1,3 @@
-'use client';
-
 import type { SnapshotRecord } from '@quorate/core/api/browse';
 import { Eye, EyeOff } from 'lucide-react';
 import { useState } from 'react';

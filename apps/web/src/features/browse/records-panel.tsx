@@ -1,5 +1,3 @@
-'use client';
-
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { FileSearch, FilterX } from 'lucide-react';
 import { useMemo } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 import { useMemo, useState } from 'react';
 import { NARROW_SCREEN, useMediaQuery } from '../../lib/use-media-query';
 import { Button } from '../../ui/button';

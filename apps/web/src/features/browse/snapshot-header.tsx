@@ -1,5 +1,3 @@
-'use client';
-
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { useQuery } from '@tanstack/react-query';

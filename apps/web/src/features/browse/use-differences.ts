@@ -1,5 +1,3 @@
-'use client';
-
 import { useInfiniteQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useMemo, useState } from 'react';
 import { useTRPC } from '../../lib/api-context';

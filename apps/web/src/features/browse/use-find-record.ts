@@ -1,5 +1,3 @@
-'use client';
-
 import { useCallback, useEffect, useRef, useState } from 'react';
 import { useApi } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that set up, renew and delete the ACME certificate.
 
 import {

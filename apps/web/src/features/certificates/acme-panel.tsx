@@ -1,5 +1,3 @@
-'use client';
-
 import { ACME_CERTIFICATE_NAME, type AcmeStatus } from '@quorate/core/api/acme';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Pencil, RefreshCw, ShieldCheck, Trash2 } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 import { Help } from '../../components/help';
 import { DataTable } from '../../ui/data-table';
 import { Countdown, FingerprintText } from './certificate-facts';

@@ -1,5 +1,3 @@
-'use client';
-
 import { RefreshCw } from 'lucide-react';
 import { useState } from 'react';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that upload and delete the dashboard's certificate.
 
 import { ACME_CERTIFICATE_NAME } from '@quorate/core/api/acme';

@@ -1,5 +1,3 @@
-'use client';
-
 import { BUDGET_TITLES, type BudgetUsage, type DatabaseUsage } from '@quorate/core/api/database';
 import { useQuery } from '@tanstack/react-query';
 import { ListState } from '../../components/list-state';

@@ -1,5 +1,3 @@
-'use client';
-
 import { isTaskOpen, type Task } from '@quorate/core/api/tasks';
 import { useQueryClient } from '@tanstack/react-query';
 import { Shrink } from 'lucide-react';

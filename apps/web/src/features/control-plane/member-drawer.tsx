@@ -1,5 +1,3 @@
-'use client';
-
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
 import type { QuorateEvent } from '@quorate/core/events/event';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that change a replica's role, start or end its maintenance mode, and restart it.
 
 import { StartMaintenanceInputSchema } from '@quorate/core/api/member-operations';

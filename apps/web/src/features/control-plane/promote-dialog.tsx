@@ -1,5 +1,3 @@
-'use client';
-
 import { previewPromotion } from '@quorate/core/cluster/preview-change';
 import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import { ArrowUpFromLine } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { Rejoin } from '@quorate/core/api/rejoins';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Ban, LogIn } from 'lucide-react';

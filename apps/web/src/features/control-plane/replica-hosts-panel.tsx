@@ -1,5 +1,3 @@
-'use client';
-
 import type { HostStats, HostsOutput } from '@quorate/core/api/diagnostics';
 import { bundleFileName } from '@quorate/core/health/bundle-name';
 import { useMutation, useQuery } from '@tanstack/react-query';

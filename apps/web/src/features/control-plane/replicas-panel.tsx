@@ -1,5 +1,3 @@
-'use client';
-
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { sortMembers } from '../../components/member-label';
 import { useQueryParams } from '../../lib/use-query-params';

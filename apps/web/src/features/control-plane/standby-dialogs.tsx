@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that demote a voter to a standby, and that set whether a standby replaces a failed voter.
 
 import { describeReplacementPolicy, previewDemotion } from '@quorate/core/cluster/standby';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { Member } from '@quorate/core/cluster/member';
 import { useSearchParams } from 'next/navigation';
 import { useEffect, useEffectEvent } from 'react';

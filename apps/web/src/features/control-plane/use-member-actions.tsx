@@ -1,5 +1,3 @@
-'use client';
-
 import type { Member } from '@quorate/core/cluster/member';
 import type { MemberAction } from '@quorate/core/cluster/member-actions';
 import { useState } from 'react';

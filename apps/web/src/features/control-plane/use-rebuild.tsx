@@ -1,5 +1,3 @@
-'use client';
-
 import type { Member } from '@quorate/core/cluster/member';
 import { DatabaseBackup } from 'lucide-react';
 import { useState } from 'react';

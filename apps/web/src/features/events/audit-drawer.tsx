@@ -1,5 +1,3 @@
-'use client';
-
 import { describeActionKind, summarizeRequest } from '@quorate/core/audit/describe-action';
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import type { ReactNode } from 'react';

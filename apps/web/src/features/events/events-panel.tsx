@@ -1,5 +1,3 @@
-'use client';
-
 import { useQuery } from '@tanstack/react-query';
 import { History } from 'lucide-react';
 import { ListState } from '../../components/list-state';

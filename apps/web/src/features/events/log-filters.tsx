@@ -1,5 +1,3 @@
-'use client';
-
 import { AUDIT_CLASSES } from '@quorate/core/audit/entry';
 import type { EventFilter } from '@quorate/core/events/event-filter';
 import { FilterX } from 'lucide-react';

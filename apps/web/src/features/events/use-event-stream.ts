@@ -1,5 +1,3 @@
-'use client';
-
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { useEffect, useReducer, useRef, useState } from 'react';
 import { useApi } from '../../lib/api-context';

@@ -1,5 +1,3 @@
-'use client';
-
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { eventMatcher } from '@quorate/core/events/event-filter';
 import { useInfiniteQuery, useQueryClient } from '@tanstack/react-query';

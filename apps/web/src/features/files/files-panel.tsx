@@ -1,5 +1,3 @@
-'use client';
-
 import type { StoredFile } from '@quorate/core/api/files';
 import { describeCopies, type FileState } from '@quorate/core/descriptions/file-copies';
 import { useQuery } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 import { UploadFileInputSchema } from '@quorate/core/api/files';
 import { Upload } from 'lucide-react';
 import { useState } from 'react';

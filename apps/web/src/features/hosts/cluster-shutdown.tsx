@@ -1,5 +1,3 @@
-'use client';
-
 // The button that shuts the cluster down.
 
 import type { ShutdownPlan } from '@quorate/core/hosts/shutdown';

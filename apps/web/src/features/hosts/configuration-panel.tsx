@@ -1,5 +1,3 @@
-'use client';
-
 import type { Node } from '@quorate/core/api/nodes';
 import type { Member } from '@quorate/core/cluster/member';
 import { useQuery } from '@tanstack/react-query';

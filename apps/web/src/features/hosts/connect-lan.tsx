@@ -1,5 +1,3 @@
-'use client';
-
 import { DEFAULT_TRIAL_SECONDS, type LanInput, LanInputSchema } from '@quorate/core/api/host-networks';
 import { describeSafety } from '@quorate/core/hosts/network/text';
 import { useQuery } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that name a host's PCI or USB hardware, and that change a named device.
 
 import { type Device, deviceKind } from '@quorate/core/api/devices';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { Device } from '@quorate/core/api/devices';
 import { formatSelector } from '@quorate/core/vms/passthrough';
 import { Cable, Trash2 } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs of a host's Disks tab.
 
 import {

@@ -1,5 +1,3 @@
-'use client';
-
 import type { ListHostDisksOutput } from '@quorate/core/api/host-disks';
 import {
   type Disk,

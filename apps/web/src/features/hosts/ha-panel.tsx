@@ -1,5 +1,3 @@
-'use client';
-
 // The panel of the Hosts page that suspends and resumes VM high availability, with its dialogs.
 
 import { ADMINISTRATOR_HOLDER, type HaNode, type HaStatus, SuspendHaInputSchema } from '@quorate/core/api/ha';

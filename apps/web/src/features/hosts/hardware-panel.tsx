@@ -1,5 +1,3 @@
-'use client';
-
 import type { ListHostDevicesOutput } from '@quorate/core/api/host-devices';
 import { describeDeviceState } from '@quorate/core/descriptions/devices';
 import { useQuery } from '@tanstack/react-query';

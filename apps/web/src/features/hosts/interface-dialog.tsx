@@ -1,5 +1,3 @@
-'use client';
-
 import type { PlanHostNetworkInput } from '@quorate/core/api/host-networks';
 import { MODES_WITH_PRIMARY } from '@quorate/core/hosts/network/bond';
 import {

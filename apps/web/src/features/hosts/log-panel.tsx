@@ -1,5 +1,3 @@
-'use client';
-
 import type { LogLine, LogQuery, ReadLogOutput } from '@quorate/core/api/diagnostics';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Lock, Pause, Play, ScrollText } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { HostReport } from '@quorate/core/api/host-service';
 import type { HostNetworkReport } from '@quorate/core/hosts/network/report';
 import { useQuery } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 import { type DowntimeConsent, listDowntime, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';
 import { Wrench } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 import { isTaskOpen } from '@quorate/core/api/tasks';
 import { findInterface, type HostInterface, listGateways } from '@quorate/core/hosts/network/config';
 import { findNetworkProblems } from '@quorate/core/hosts/network/drift';

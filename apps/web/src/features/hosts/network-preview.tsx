@@ -1,5 +1,3 @@
-'use client';
-
 // The preview of a network change.
 
 import { DEFAULT_TRIAL_SECONDS } from '@quorate/core/api/host-networks';

@@ -1,5 +1,3 @@
-'use client';
-
 import { describeInterfaces, type NetworkTakeover } from '@quorate/core/hosts/network/takeover';
 import { useState } from 'react';
 import { Checkbox } from '../../ui/checkbox';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialog that starts the maintenance, the reboot, the update or the upgrade of hosts.
 
 import type { HostOperationKind, PlannedHost } from '@quorate/core/api/host-operations';

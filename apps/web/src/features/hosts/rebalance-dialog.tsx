@@ -1,5 +1,3 @@
-'use client';
-
 import type { PlanRebalanceOutput } from '@quorate/core/api/placement';
 import { isDowntime, toDowntime } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 import { REVOKE_EXPORT_NOTICE } from '@quorate/core/text/pool-access';
 import { useQuery } from '@tanstack/react-query';
 import { Trash2 } from 'lucide-react';

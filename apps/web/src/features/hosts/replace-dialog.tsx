@@ -1,5 +1,3 @@
-'use client';
-
 // The dialog that removes a dead host and shows the command for its replacement.
 
 import {

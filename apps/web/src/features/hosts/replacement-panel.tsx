@@ -1,5 +1,3 @@
-'use client';
-
 // The decisions that the replacement of a host needs. Its progress is in the task log.
 
 import { HOST_REPLACEMENT_STATES, type HostReplacement, isReplacementOpen } from '@quorate/core/api/host-replacements';

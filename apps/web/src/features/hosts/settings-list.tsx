@@ -1,5 +1,3 @@
-'use client';
-
 import type { Setting, SettingsOutput } from '@quorate/core/api/settings';
 import { ChevronRight, SearchX } from 'lucide-react';
 import { Help } from '../../components/help';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { HostReport } from '@quorate/core/api/host-service';
 import type { Host } from '@quorate/core/api/hosts';
 import { describePackageState, describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';

@@ -1,5 +1,3 @@
-'use client';
-
 // The list of unmanaged VMs on the Hosts page, with the dialogs that adopt and discard such a VM.
 
 import {

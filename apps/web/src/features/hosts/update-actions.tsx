@@ -1,5 +1,3 @@
-'use client';
-
 // The parts of the list of hosts that concern updates. Only administrators may render them.
 
 import type { Host } from '@quorate/core/api/hosts';

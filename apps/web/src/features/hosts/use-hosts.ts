@@ -1,5 +1,3 @@
-'use client';
-
 import { useQuery } from '@tanstack/react-query';
 import { usePageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';

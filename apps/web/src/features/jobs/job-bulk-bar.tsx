@@ -1,5 +1,3 @@
-'use client';
-
 import type { Job } from '@quorate/core/api/jobs';
 import { useQueryClient } from '@tanstack/react-query';
 import { Ban, RotateCw, Trash2 } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 import { useQueries } from '@tanstack/react-query';
 import { JobPhaseLabel } from '../../components/jobs/job-phase';
 import { PageLink } from '../../components/page-link';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { Job } from '@quorate/core/api/jobs';
 import { isJobFinished, isJobSettled } from '@quorate/core/jobs/phase';
 import { useQueryClient } from '@tanstack/react-query';

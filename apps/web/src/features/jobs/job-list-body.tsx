@@ -1,5 +1,3 @@
-'use client';
-
 import type { Job } from '@quorate/core/api/jobs';
 import { Inbox } from 'lucide-react';
 import { Selectable, type Selection } from '../../components/bulk/selection';

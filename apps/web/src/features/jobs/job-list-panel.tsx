@@ -1,5 +1,3 @@
-'use client';
-
 import type { Queue } from '@quorate/core/api/jobs';
 import { ArrowUp, FilterX, Pause, Play } from 'lucide-react';
 import { useSelection } from '../../components/bulk/selection';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { JobLogLine } from '@quorate/core/api/job-log';
 import { ArrowDownToLine, Pause } from 'lucide-react';
 import { useEffect, useRef, useState } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';

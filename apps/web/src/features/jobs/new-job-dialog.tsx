@@ -1,5 +1,3 @@
-'use client';
-
 import { useQueryClient } from '@tanstack/react-query';
 import { Send } from 'lucide-react';
 import { FormDialog } from '../../components/form/form-dialog';

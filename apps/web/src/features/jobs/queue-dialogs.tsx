@@ -1,5 +1,3 @@
-'use client';
-
 import type { Queue } from '@quorate/core/api/jobs';
 import { ChangeQueueInputSchema } from '@quorate/core/api/queues';
 import { formatDuration } from '@quorate/core/text/duration';

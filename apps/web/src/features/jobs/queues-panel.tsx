@@ -1,5 +1,3 @@
-'use client';
-
 import type { Queue } from '@quorate/core/api/jobs';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { useQuery } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { Job } from '@quorate/core/api/jobs';
 import { useInfiniteQuery, useQuery, useQueryClient } from '@tanstack/react-query';
 import { useCallback, useEffect, useMemo, useRef, useState } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 import { useEffect, useReducer, useRef, useState } from 'react';
 import { useApi } from '../../lib/api-context';
 import { type ApiFailure, toApiFailure } from '../../lib/api-failure';

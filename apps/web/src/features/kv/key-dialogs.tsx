@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that create, edit and delete keys in the key-value store.
 
 import type { KvEntry, PutKvInput } from '@quorate/core/api/kv';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { KvEntry } from '@quorate/core/api/kv';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { Braces, Plus } from 'lucide-react';

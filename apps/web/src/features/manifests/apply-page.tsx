@@ -1,5 +1,3 @@
-'use client';
-
 import { MANIFEST_KINDS, type ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { MANIFEST_BODY_MAX_BYTES } from '@quorate/core/api/manifests';
 import { API_VERSION } from '@quorate/core/api/resources';

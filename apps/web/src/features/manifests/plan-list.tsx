@@ -1,5 +1,3 @@
-'use client';
-
 // Shows the changes of a plan, their progress, and the problems of a manifest.
 
 import type { AppliedResource, FieldChange, PlannedResource } from '@quorate/core/api/manifests';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { PlannedResource } from '@quorate/core/api/manifests';
 import { locateProblem } from '@quorate/core/manifests/parse';
 import {

@@ -1,5 +1,3 @@
-'use client';
-
 // The requests of the Apply manifest page: the preview, and the rounds that apply it.
 
 import type { PlannedResource } from '@quorate/core/api/manifests';

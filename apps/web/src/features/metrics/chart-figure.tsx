@@ -1,5 +1,3 @@
-'use client';
-
 import { useId, useState } from 'react';
 import { Help } from '../../components/help';
 import { formatClock, formatDate } from '../../lib/format';

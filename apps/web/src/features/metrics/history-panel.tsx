@@ -1,5 +1,3 @@
-'use client';
-
 import { ChartNoAxesCombined, Table } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { Help } from '../../components/help';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { BusiestVmsOutput } from '@quorate/core/api/history';
 import type { HistoryUnit, VmMetricId } from '@quorate/core/api/history-metrics';
 import { useQuery } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 import { useEffect, useRef } from 'react';
 import uPlot from 'uplot';
 import { formatClock, formatDate } from '../../lib/format';

@@ -1,5 +1,3 @@
-'use client';
-
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import { MARK_KINDS } from './marks';

@@ -1,5 +1,3 @@
-'use client';
-
 import { HISTORY_DAYS } from '@quorate/core/api/history-metrics';
 import { ZoomOut } from 'lucide-react';
 import { type FormEvent, useState } from 'react';

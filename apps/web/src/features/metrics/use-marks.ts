@@ -1,5 +1,3 @@
-'use client';
-
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useApi, useTRPC } from '../../lib/api-context';

@@ -1,5 +1,3 @@
-'use client';
-
 import { keepPreviousData } from '@tanstack/react-query';
 import { useMemo } from 'react';
 import { ABORT_ON_UNMOUNT, LIVE_SLOW } from '../../lib/query-options';

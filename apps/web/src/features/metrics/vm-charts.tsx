@@ -1,5 +1,3 @@
-'use client';
-
 import type { Vm } from '@quorate/core/api/vms';
 import { useQuery } from '@tanstack/react-query';
 import { useMemo } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 import { type LoadBalancer, loadBalancerKind } from '@quorate/core/api/load-balancers';
 import { Split } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';

@@ -1,5 +1,3 @@
-'use client';
-
 // The list of load balancers, and the drawer with the addresses and backends of one load balancer.
 
 import { countBackends, describeHealthCheck, type LoadBalancer } from '@quorate/core/api/load-balancers';

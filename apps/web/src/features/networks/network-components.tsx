@@ -1,5 +1,3 @@
-'use client';
-
 // Components that the lists and dialogs of networks, security groups and load balancers share.
 
 import { getGrantedRole } from '@quorate/core/access/project-access';

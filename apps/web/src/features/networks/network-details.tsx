@@ -1,5 +1,3 @@
-'use client';
-
 import type { Network, NetworkTopology } from '@quorate/core/api/networks';
 import { getEnforcementWarning } from '@quorate/core/networks/enforcement';
 import { NO_RULES } from '@quorate/core/networks/network-rules';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that create a network and edit its traffic rules.
 
 import { type Network, networkKind, type UpdateNetworkInput } from '@quorate/core/api/networks';

@@ -1,5 +1,3 @@
-'use client';
-
 // Draws a network as a bus, with the gateway and the load balancers above it and the nodes with their VMs below it. The
 // drawing consists of HTML lists whose borders are the lines, so it wraps at any width and screen readers can read it.
 

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialog that changes the settings of an existing network.
 
 import { type Network, networkKind, type UpdateNetworkInput } from '@quorate/core/api/networks';

@@ -1,5 +1,3 @@
-'use client';
-
 import { canViewProject } from '@quorate/core/access/project-access';
 import type { Network } from '@quorate/core/api/networks';
 import type { ReactNode } from 'react';

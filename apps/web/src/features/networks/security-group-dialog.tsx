@@ -1,5 +1,3 @@
-'use client';
-
 import { type SecurityGroup, securityGroupKind } from '@quorate/core/api/security-groups';
 import { DIRECTIONS, type Direction, type RulePeer } from '@quorate/core/networks/security-rules';
 import { Plus, Shield, X } from 'lucide-react';

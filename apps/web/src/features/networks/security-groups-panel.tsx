@@ -1,5 +1,3 @@
-'use client';
-
 import type { SecurityGroup } from '@quorate/core/api/security-groups';
 import { getEnforcementWarning } from '@quorate/core/networks/enforcement';
 import { type Direction, formatSecurityRule, type SecurityRule } from '@quorate/core/networks/security-rules';

@@ -1,5 +1,3 @@
-'use client';
-
 // Stores which advice the user has dismissed in this browser.
 
 import type { HealthCheck } from '@quorate/core/health/health-check';

@@ -1,5 +1,3 @@
-'use client';
-
 import { HealthCheckList } from '../../components/health-check-list';
 import { IncidentCard } from '../../components/incident';
 import { usePageContext } from '../../components/page-context';

@@ -1,5 +1,3 @@
-'use client';
-
 import { type SafetyVerdict, toSafetyVerdict } from '@quorate/core/safety/describe-safety';
 import { ShieldCheck } from 'lucide-react';
 import { usePageContext } from '../../components/page-context';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { SafetySetup } from '@quorate/core/api/safety';
 import { CircleCheck } from 'lucide-react';
 import { useEffect } from 'react';

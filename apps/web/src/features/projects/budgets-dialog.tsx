@@ -1,5 +1,3 @@
-'use client';
-
 // Shows how much of its budgets a project uses, and lets an administrator change them.
 
 import { type Project, projectKind } from '@quorate/core/api/projects';

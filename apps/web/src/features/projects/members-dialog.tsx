@@ -1,5 +1,3 @@
-'use client';
-
 import { PROJECT_ROLES, type ProjectRole, projectRoleDescriptions } from '@quorate/core/access/role';
 import { GrantProjectRoleInputSchema, type ProjectMember } from '@quorate/core/api/project-members';
 import { useQuery, useQueryClient } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that create, edit and delete a project.
 
 import { type Project, projectKind } from '@quorate/core/api/projects';

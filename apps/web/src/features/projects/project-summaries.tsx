@@ -1,5 +1,3 @@
-'use client';
-
 import { getGrantedRole } from '@quorate/core/access/project-access';
 import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/projects/project';
 import { ReadFailure } from '../../components/failure-notice';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { Project } from '@quorate/core/api/projects';
 import { Plus } from 'lucide-react';
 import { LINK_CLASSES } from '../../components/compute-components';

@@ -1,5 +1,3 @@
-'use client';
-
 import { toClientError } from '@quorate/client/client-error';
 import type { RecordRestore } from '@quorate/core/api/record-restore';
 import { matchQuery, useQuery, useQueryClient } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { RecordRestore } from '@quorate/core/api/record-restore';
 import { Undo2 } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { RecoveryPlanOutput, RecoveryStatus } from '@quorate/core/api/recovery';
 import { ApplyRecoveryInputSchema } from '@quorate/core/api/recovery';
 import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/cluster-backups/recovery/generation';

@@ -1,5 +1,3 @@
-'use client';
-
 import { useQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';
 import { Help } from '../../components/help';

@@ -1,5 +1,3 @@
-'use client';
-
 // Queries and mutations for quorum recovery, which restarts the cluster from the replica that serves the dashboard.
 
 import { queryOptions, useQueryClient } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { RecoveryStatus } from '@quorate/core/api/recovery';
 import { PageLink } from '../../components/page-link';
 import { formatCount } from '../../lib/format';

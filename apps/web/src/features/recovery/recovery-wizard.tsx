@@ -1,5 +1,3 @@
-'use client';
-
 import type { RecoveryPlanOutput, RecoveryStatus } from '@quorate/core/api/recovery';
 import { useQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';

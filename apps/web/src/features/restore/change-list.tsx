@@ -1,5 +1,3 @@
-'use client';
-
 import type { RestoreChangesPage, RestoreChangesQuery } from '@quorate/core/api/restore';
 import type { ChangeSummary, RestoreChange } from '@quorate/core/cluster-backups/restore/review';
 import {

@@ -1,5 +1,3 @@
-'use client';
-
 import type { RestorePlan } from '@quorate/core/api/restore';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { RotateCw, TimerReset } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { RestoreStatus } from '@quorate/core/api/restore';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Ban, Undo2 } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
 import {
   describeChangeCounts,

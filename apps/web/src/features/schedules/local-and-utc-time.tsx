@@ -1,5 +1,3 @@
-'use client';
-
 import { formatTimestamp } from '../../lib/format';
 
 /** Shows a time in both the user's time zone and UTC. */

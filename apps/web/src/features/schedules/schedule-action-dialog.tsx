@@ -1,5 +1,3 @@
-'use client';
-
 import type { Schedule } from '@quorate/core/api/schedules';
 import { Pause, Play, Send, Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';

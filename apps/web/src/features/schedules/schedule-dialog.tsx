@@ -1,5 +1,3 @@
-'use client';
-
 import type { Schedule } from '@quorate/core/api/schedules';
 import { useQueryClient } from '@tanstack/react-query';
 import { CalendarPlus, Save } from 'lucide-react';

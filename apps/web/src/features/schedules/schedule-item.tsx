@@ -1,5 +1,3 @@
-'use client';
-
 import type { Schedule } from '@quorate/core/api/schedules';
 import { Pause, Pencil, Play, Repeat, Send, Trash2 } from 'lucide-react';
 import { describePayload } from '../../components/jobs/describe-payload';

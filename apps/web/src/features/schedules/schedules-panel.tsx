@@ -1,5 +1,3 @@
-'use client';
-
 import type { Schedule } from '@quorate/core/api/schedules';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { CalendarClock, CalendarPlus } from 'lucide-react';

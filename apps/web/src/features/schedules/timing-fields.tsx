@@ -1,5 +1,3 @@
-'use client';
-
 import { CalendarClock } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
 import { useNow } from '../../components/clock';

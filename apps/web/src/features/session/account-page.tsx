@@ -1,5 +1,3 @@
-'use client';
-
 import { useEffect, useState } from 'react';
 import type { SessionUser } from '../../lib/session/session';
 import { useSessionState } from '../../lib/session/session-context';

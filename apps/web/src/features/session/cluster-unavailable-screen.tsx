@@ -1,5 +1,3 @@
-'use client';
-
 import type { ServingView } from '@quorate/client/quorate-client';
 import { RotateCw } from 'lucide-react';
 import { useSyncExternalStore } from 'react';

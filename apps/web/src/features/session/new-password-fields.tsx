@@ -1,5 +1,3 @@
-'use client';
-
 // The fields and validation for choosing a new password. The setup form and the password change forms share them.
 
 import { checkPassword } from '@quorate/core/access/password';

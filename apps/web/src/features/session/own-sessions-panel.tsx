@@ -1,5 +1,3 @@
-'use client';
-
 import type { Session } from '@quorate/core/api/access';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useState } from 'react';

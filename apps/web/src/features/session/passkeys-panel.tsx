@@ -1,5 +1,3 @@
-'use client';
-
 import { isWithinDomain } from '@quorate/core/access/passkey-site';
 import type { Passkey } from '@quorate/core/api/passkeys';
 import { AddPasskeyInputSchema, RemovePasskeyInputSchema } from '@quorate/core/api/passkeys';

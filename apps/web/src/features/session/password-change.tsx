@@ -1,5 +1,3 @@
-'use client';
-
 import { useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';

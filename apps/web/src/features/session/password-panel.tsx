@@ -1,5 +1,3 @@
-'use client';
-
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { Form } from '../../components/form/form';

@@ -1,5 +1,3 @@
-'use client';
-
 import { type ReactNode, Suspense } from 'react';
 import { ApiProvider } from '../../lib/api-context';
 import { createLazyComponent, usePreload } from '../../lib/lazy-component';

@@ -1,5 +1,3 @@
-'use client';
-
 import { SetupInputSchema } from '@quorate/core/api/session';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';

@@ -1,5 +1,3 @@
-'use client';
-
 import { SetupJoinInputSchema } from '@quorate/core/api/setup';
 import { AdvancedOptions } from '../../components/form/advanced-options';
 import { FormText, FormTextArea } from '../../components/form/fields';

@@ -1,5 +1,3 @@
-'use client';
-
 import { useCallback, useEffect, useState } from 'react';
 import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';

@@ -1,5 +1,3 @@
-'use client';
-
 // Starts and follows a join or a site recovery of a new host. Both replace the host's certificate, after which a browser
 // usually blocks the page's requests. The page therefore cannot rely on seeing the result.
 

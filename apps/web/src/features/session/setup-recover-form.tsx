@@ -1,5 +1,3 @@
-'use client';
-
 import { SETUP_KIT_LIMIT_BYTES, SetupRecoverInputSchema } from '@quorate/core/api/setup';
 import { AdvancedOptions } from '../../components/form/advanced-options';
 import { FieldError, FormCheckbox, FormText } from '../../components/form/fields';

@@ -1,5 +1,3 @@
-'use client';
-
 import { parseSetupSecret } from '@quorate/core/access/secret';
 import { useEffect } from 'react';
 import { useFormContext } from 'react-hook-form';

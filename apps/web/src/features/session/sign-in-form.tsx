@@ -1,5 +1,3 @@
-'use client';
-
 import { toClientError } from '@quorate/client/client-error';
 import type { EndSessionOutput, SignInOptions } from '@quorate/core/api/session';
 import { SignInInputSchema } from '@quorate/core/api/session';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { SignInOptions } from '@quorate/core/api/session';
 import { useEffect, useRef, useState } from 'react';
 import * as z from 'zod';

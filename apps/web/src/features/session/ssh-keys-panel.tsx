@@ -1,5 +1,3 @@
-'use client';
-
 import { CreateSshKeyInputSchema } from '@quorate/core/api/cloud-init';
 import { Plus } from 'lucide-react';
 import { useState } from 'react';

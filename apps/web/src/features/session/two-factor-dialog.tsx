@@ -1,5 +1,3 @@
-'use client';
-
 import { ConfirmTwoFactorInputSchema, StartTwoFactorInputSchema } from '@quorate/core/api/access';
 import { FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';

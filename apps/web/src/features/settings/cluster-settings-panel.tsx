@@ -1,5 +1,3 @@
-'use client';
-
 import type { ClusterSetting, ClusterSettings } from '@quorate/core/api/cluster-settings';
 import { SETTING_GROUPS, SETTING_SECTIONS } from '@quorate/core/config/cluster-settings';
 import { listSettingsNotes } from '@quorate/core/descriptions/cluster-settings';

@@ -1,5 +1,3 @@
-'use client';
-
 import { Download } from 'lucide-react';
 import { Help } from '../../components/help';
 import { usePageContext } from '../../components/page-context';

@@ -1,5 +1,3 @@
-'use client';
-
 import { type ClusterSetting, UpdateSettingsInputSchema } from '@quorate/core/api/cluster-settings';
 import { getSettingUnit, isSettingKey, SETTING_GROUPS } from '@quorate/core/config/cluster-settings';
 import { useQueryClient } from '@tanstack/react-query';

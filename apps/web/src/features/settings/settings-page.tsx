@@ -1,5 +1,3 @@
-'use client';
-
 import { usePageContext } from '../../components/page-context';
 import { PageSection } from '../../components/page-section';
 import { ClusterSettingsPanel } from './cluster-settings-panel';

@@ -1,5 +1,3 @@
-'use client';
-
 // The wizard that enables replicated storage, adds disks or replaces a disk. The user selects disks, and then reviews
 // the plan and confirms the erase. The Storage page shows the progress of the resulting operation.
 

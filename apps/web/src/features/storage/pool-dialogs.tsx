@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs of the Storage page, which create, edit and delete a storage pool.
 
 import { type Pool, poolKind } from '@quorate/core/api/pools';

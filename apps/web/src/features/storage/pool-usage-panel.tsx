@@ -1,5 +1,3 @@
-'use client';
-
 import type { PoolUsage, PoolVolumes } from '@quorate/core/api/pools';
 import { sortFullestFirst, USAGE_PARTS } from '@quorate/core/descriptions/pool-usage';
 import { describeForecast, FORECAST_RANGE, forecastFull } from '@quorate/core/history/forecast';

@@ -1,5 +1,3 @@
-'use client';
-
 import { listPoolItems, type PoolItem } from '@quorate/core/descriptions/pool-usage';
 import { useQuery } from '@tanstack/react-query';
 import { HardDrive } from 'lucide-react';

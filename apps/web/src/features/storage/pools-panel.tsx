@@ -1,5 +1,3 @@
-'use client';
-
 import type { Pool, PoolScanResult, PoolTask } from '@quorate/core/api/pools';
 import { formatDiskIo, formatFileSystem } from '@quorate/core/nodes/pool-file-system';
 import { POOL_TYPES } from '@quorate/core/storage/pool-types';

@@ -1,5 +1,3 @@
-'use client';
-
 // Selects the dialog for each action on replicated storage, and contains the plain confirmations.
 
 import { DEFAULT_STORAGE_POOL } from '@quorate/core/api/storage';

@@ -1,5 +1,3 @@
-'use client';
-
 // The health, the capacity and the problems of replicated storage.
 
 import type { StorageCapacity, StorageStatus } from '@quorate/core/storage/schemas';

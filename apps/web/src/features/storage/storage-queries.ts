@@ -1,5 +1,3 @@
-'use client';
-
 import { useQuery } from '@tanstack/react-query';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 import { LIVE } from '../../lib/query-options';

@@ -1,5 +1,3 @@
-'use client';
-
 // The "Replicated storage" section of the Storage page, in each state from disabled to enabled.
 
 import type { StorageStatus } from '@quorate/core/storage/schemas';

@@ -1,5 +1,3 @@
-'use client';
-
 // The hosts and the disks of replicated storage, with their actions.
 
 import type { StorageDisk, StorageStatus } from '@quorate/core/storage/schemas';

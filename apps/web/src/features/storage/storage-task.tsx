@@ -1,5 +1,3 @@
-'use client';
-
 // The last steps of the wizard: the progress of the operation, and what to do when it has finished. They depend only
 // on the cluster's state, so they also appear after a reload and in other browsers.
 

@@ -1,5 +1,3 @@
-'use client';
-
 import { roleAllows } from '@quorate/core/access/role-allows';
 import { type CreateImageInput, type ImageTask, imageKind } from '@quorate/core/api/images';
 import { Disc } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 // The catalog on the Images page: the cloud images that are downloaded on first use, and their mirrors.
 
 import {

@@ -1,5 +1,3 @@
-'use client';
-
 /** The dialog that changes a VM's cloud-init settings, and the fields that it shares with the Create VM page. */
 import { MAX_USER_DATA_BYTES, SetCloudInitInputSchema } from '@quorate/core/api/cloud-init';
 import type { Vm } from '@quorate/core/api/vms';

@@ -1,5 +1,3 @@
-'use client';
-
 // The Console tab of a VM. The terminal and the VNC viewer are loaded on demand.
 
 import { canManageProject } from '@quorate/core/access/project-access';

@@ -1,5 +1,3 @@
-'use client';
-
 import { listCopyWarnings, type VmCopy } from '@quorate/core/descriptions/copy-warnings';
 import type { Metadata } from '@quorate/core/resources/metadata';
 import { useQuery } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 import { type CopyImageInput, CopyImageInputSchema, type ImageTask } from '@quorate/core/api/images';
 import { Copy } from 'lucide-react';
 import { FormSelect } from '../../components/form/fields';

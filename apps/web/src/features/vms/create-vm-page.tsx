@@ -1,5 +1,3 @@
-'use client';
-
 // The page that creates a VM. Every field has a default, so the form can be submitted unchanged.
 
 import { canManageProject } from '@quorate/core/access/project-access';

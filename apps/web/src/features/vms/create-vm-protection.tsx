@@ -1,5 +1,3 @@
-'use client';
-
 // The section of the Create VM page for high availability and backups.
 
 import type { VmBackupPolicy } from '@quorate/core/api/vm-backup-policies';

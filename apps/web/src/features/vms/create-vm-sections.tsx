@@ -1,5 +1,3 @@
-'use client';
-
 // The sections of the Create VM page that follow the operating system and the size.
 
 import { PASSTHROUGH_LIMITS } from '@quorate/core/placement/device-assignment';

@@ -1,5 +1,3 @@
-'use client';
-
 // The summary next to the Create VM form: what will be created, and what will apply to it.
 
 import { toQuotaLimits } from '@quorate/core/projects/project';

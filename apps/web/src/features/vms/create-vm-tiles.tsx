@@ -1,5 +1,3 @@
-'use client';
-
 // The sections of the Create VM page for the operating system and the size.
 
 import { type ReactNode, useId } from 'react';

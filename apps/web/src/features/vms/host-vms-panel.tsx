@@ -1,5 +1,3 @@
-'use client';
-
 import type { Vm } from '@quorate/core/api/vms';
 import { toBytes } from '@quorate/core/resources/size';
 import { useInfiniteQuery } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 // The content of the Images page: the list of disk images and ISOs, and the dialog that deletes one.
 
 import { canViewProject } from '@quorate/core/access/project-access';

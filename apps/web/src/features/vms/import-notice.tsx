@@ -1,5 +1,3 @@
-'use client';
-
 import type { Vm } from '@quorate/core/api/vms';
 import { describeImportResult, type VmImportState } from '@quorate/core/vms/import-confirmation';
 import { Check } from 'lucide-react';

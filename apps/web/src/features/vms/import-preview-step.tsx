@@ -1,5 +1,3 @@
-'use client';
-
 import type { VmImportPlan } from '@quorate/core/api/vm-import';
 import type { VmTask } from '@quorate/core/api/vms';
 import { describeDiskHardware } from '@quorate/core/descriptions/vm-disks';

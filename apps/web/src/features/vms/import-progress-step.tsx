@@ -1,5 +1,3 @@
-'use client';
-
 // The last two steps of the import wizard: the progress of the job, and the confirmation that the source is off.
 
 import type { VmTask } from '@quorate/core/api/vms';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { ImportSource } from '@quorate/client/import-sources';
 import {
   type ExportedHardware,

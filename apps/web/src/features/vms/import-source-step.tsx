@@ -1,5 +1,3 @@
-'use client';
-
 import type { ImportSource } from '@quorate/client/import-sources';
 import type { LibvirtPart } from '@quorate/core/vm-import/libvirt-devices';
 import { toSafeText } from '@quorate/core/vm-import/source-text';

@@ -1,5 +1,3 @@
-'use client';
-
 import { MigrateVmInputSchema, type Vm } from '@quorate/core/api/vms';
 import { type Downtime, isDowntime, isMethodAccepted } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';

@@ -1,5 +1,3 @@
-'use client';
-
 import { type CreateImageInput, imageKind } from '@quorate/core/api/images';
 import type { Vm } from '@quorate/core/api/vms';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';

@@ -1,5 +1,3 @@
-'use client';
-
 import { REPLAY_MS, splitIntoMessages, stripTerminalResponses } from '@quorate/client/console-socket';
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';

@@ -1,5 +1,3 @@
-'use client';
-
 import { parseCloseError } from '@quorate/client/console-socket';
 import { platformPorts } from '@quorate/client/ports';
 import { createSameVmCheck, type VmConsoleInput } from '@quorate/core/api/vm-console';

@@ -1,5 +1,3 @@
-'use client';
-
 // Reads the source of a VM import from files that the user has chosen, with the same readers as the CLI.
 
 import { openLibvirtSource, readLibvirtDomain } from '@quorate/client/import-libvirt';

@@ -1,5 +1,3 @@
-'use client';
-
 // Uploads the parts of an imported VM or image from files that the user has chosen.
 
 import { toClientError } from '@quorate/client/client-error';

@@ -1,5 +1,3 @@
-'use client';
-
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
 import { useQuery } from '@tanstack/react-query';

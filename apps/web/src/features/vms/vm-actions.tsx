@@ -1,5 +1,3 @@
-'use client';
-
 /** The actions on a VM, shared by the list of VMs and the page of one VM. */
 import type { Vm } from '@quorate/core/api/vms';
 import {

@@ -1,5 +1,3 @@
-'use client';
-
 import type { VmActivityItem } from '@quorate/core/api/vm-activity';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { History } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 // The actions on the selected VMs of the list.
 
 import { canManageProject } from '@quorate/core/access/project-access';

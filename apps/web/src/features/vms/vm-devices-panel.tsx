@@ -1,5 +1,3 @@
-'use client';
-
 import { UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
 import { PASSTHROUGH_LIMITS } from '@quorate/core/placement/device-assignment';
 import { Plus, Unplug } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that confirm an action on one VM or ask for its options. Each dialog submits the request itself.
 
 import type { Vm } from '@quorate/core/api/vms';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that add, change, detach and delete a VM's disks, and that change or boot from a CD.
 
 import { AddVmDiskInputSchema, EditVmDiskInputSchema } from '@quorate/core/api/vm-disks';

@@ -1,5 +1,3 @@
-'use client';
-
 /** The panels for disks and CD drives on the Hardware tab of a VM. */
 import type { Vm } from '@quorate/core/api/vms';
 import {

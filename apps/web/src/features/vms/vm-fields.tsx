@@ -1,5 +1,3 @@
-'use client';
-
 // Form fields that are shared by the forms that create, edit, migrate and restore a VM. Each component reads and
 // writes the enclosing form through React context.
 

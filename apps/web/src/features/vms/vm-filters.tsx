@@ -1,5 +1,3 @@
-'use client';
-
 // The filters and the order of the VM list. They are stored in the URL, so that a filtered list can be shared.
 
 import { type VmSort, VmSortSchema, VmStateFilterSchema } from '@quorate/core/api/vms';

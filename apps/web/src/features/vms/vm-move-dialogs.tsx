@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that rename a VM and that move a VM to another project.
 
 import {

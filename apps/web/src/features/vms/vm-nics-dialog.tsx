@@ -1,5 +1,3 @@
-'use client';
-
 import { type UpdateVmInput, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
 import { Pencil, Save } from 'lucide-react';
 import { useState } from 'react';

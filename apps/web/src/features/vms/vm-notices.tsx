@@ -1,5 +1,3 @@
-'use client';
-
 // The notices at the top of a VM's page.
 
 import type { Vm } from '@quorate/core/api/vms';

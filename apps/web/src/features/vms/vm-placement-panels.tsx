@@ -1,5 +1,3 @@
-'use client';
-
 import type { NodeVerdict } from '@quorate/core/api/placement';
 import { type UpdateVmInput, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
 import { listPlacementRules, mergePlacementRules } from '@quorate/core/vms/placement-rules';

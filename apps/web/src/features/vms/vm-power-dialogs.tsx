@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that confirm a shutdown, a reboot, a power-off or a reset. Each dialog submits the request itself.
 
 import type { Vm } from '@quorate/core/api/vms';

@@ -1,5 +1,3 @@
-'use client';
-
 // Shows what protects a VM against a host failure, data loss and unwanted traffic. Each gap links to its fix.
 
 import type { HostFailure, StrandedVm } from '@quorate/core/api/safety';

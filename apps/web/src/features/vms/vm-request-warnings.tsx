@@ -1,5 +1,3 @@
-'use client';
-
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { requestWarningsQuery, setRequestWarnings } from '../../lib/request-warnings';
 import { Button } from '../../ui/button';

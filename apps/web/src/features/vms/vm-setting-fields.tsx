@@ -1,5 +1,3 @@
-'use client';
-
 import { describeVmSetting, listVmSettingChoices, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
 import { useFormContext } from 'react-hook-form';
 import { FormSelect, FormText } from '../../components/form/fields';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { Vm } from '@quorate/core/api/vms';
 import { formatForward } from '@quorate/core/vms/forward';
 import { listNicAddresses } from '@quorate/core/vms/guest-addresses';

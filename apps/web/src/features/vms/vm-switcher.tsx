@@ -1,5 +1,3 @@
-'use client';
-
 import { useEffect, useRef, useState } from 'react';
 import { searchInput } from '../../components/list-search';
 import { PageLink } from '../../components/page-link';

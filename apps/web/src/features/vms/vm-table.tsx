@@ -1,5 +1,3 @@
-'use client';
-
 import type { ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { toBytes } from '@quorate/core/resources/size';
 import { listNicAddresses } from '@quorate/core/vms/guest-addresses';

@@ -1,5 +1,3 @@
-'use client';
-
 // The Hardware and Snapshots tabs on the page of a VM.
 
 import type { Vm } from '@quorate/core/api/vms';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that change one value, or a few related values, from where a VM's page shows them.
 
 import { type UpdateVmInput, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';

@@ -1,5 +1,3 @@
-'use client';
-
 // Values of a VM that the list, the Summary tab and the Hardware tab share.
 
 import type { Vm } from '@quorate/core/api/vms';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { Vm } from '@quorate/core/api/vms';
 import { describeRunningJob } from '@quorate/core/tasks/job-titles';
 import { Lock, Monitor } from 'lucide-react';

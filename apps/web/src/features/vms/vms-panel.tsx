@@ -1,5 +1,3 @@
-'use client';
-
 import type { ListVmsOutput } from '@quorate/core/api/vms';
 import { ChevronLeft, ChevronRight, FileDiff, Import, Monitor, Plus, SearchX } from 'lucide-react';
 import { useState } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 import Rfb from '@novnc/novnc';
 import { type Ref, useImperativeHandle, useRef } from 'react';
 import { type ConsoleProps, useConsole } from './use-console';

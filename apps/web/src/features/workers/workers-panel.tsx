@@ -1,5 +1,3 @@
-'use client';
-
 import type { Worker } from '@quorate/core/api/workers';
 import { BUILT_IN_FAMILIES } from '@quorate/core/jobs/job-class';
 import { compareNatural } from '@quorate/core/text/natural-order';

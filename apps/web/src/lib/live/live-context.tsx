@@ -1,5 +1,3 @@
-'use client';
-
 import { createContext, type ReactNode, useContext } from 'react';
 import type { ApiFailure } from '../api-failure';
 import { type LiveCluster, useLiveCluster } from './use-live-cluster';

@@ -1,5 +1,3 @@
-'use client';
-
 // Starts the session when the page loads and provides it to React components.
 
 import type { RoleHolder } from '@quorate/core/access/project-access';

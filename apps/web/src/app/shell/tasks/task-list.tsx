@@ -1,5 +1,3 @@
-'use client';
-
 import type { Task } from '@quorate/core/api/tasks';
 import { CircleAlert, ListChecks, LoaderCircle } from 'lucide-react';
 import { useId, useRef, useState } from 'react';

@@ -1,5 +1,3 @@
-'use client';
-
 import { isTaskOpen, type Task } from '@quorate/core/api/tasks';
 import { useTaskList } from '../../../components/tasks/task-queries';
 import { useLive } from '../../../lib/live/live-context';

@@ -1,5 +1,3 @@
-'use client';
-
 // Shows which VMs have a backup, and which policies and schedules back them up.
 
 import type { VmCoverage } from '@quorate/core/api/vm-backup-policies';

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that create, copy and delete VM backups. The backups panel opens them.
 
 import type { VmBackup, VmBackupTask } from '@quorate/core/api/vm-backups';

@@ -1,5 +1,3 @@
-'use client';
-
 // Browses the files in a VM backup. The backup's ID and the path are in the URL.
 
 import { toDownloadName } from '@quorate/core/api/vm-backup-files';

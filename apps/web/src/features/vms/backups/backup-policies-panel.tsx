@@ -1,5 +1,3 @@
-'use client';
-
 import type { PolicyRun, VmBackupPolicy } from '@quorate/core/api/vm-backup-policies';
 import {
   describeDestination,

@@ -1,5 +1,3 @@
-'use client';
-
 // The dialogs that create, edit and delete VM backup policies.
 
 import { type VmBackupPolicy, vmBackupPolicyKind } from '@quorate/core/api/vm-backup-policies';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { BackupRepository } from '@quorate/core/api/vm-backups';
 import { useQuery } from '@tanstack/react-query';
 import { Database, KeyRound } from 'lucide-react';

@@ -1,5 +1,3 @@
-'use client';
-
 // The table of VM backups, the details of one backup, and the label for the result of a verification.
 
 import { BACKUP_DAMAGE_TEXTS, type VmBackup } from '@quorate/core/api/vm-backups';

@@ -1,5 +1,3 @@
-'use client';
-
 import { ComputeFailure, RowButton } from '../../../components/compute-components';
 import { usePageContext } from '../../../components/page-context';
 import { TimeText } from '../../../components/time-text';

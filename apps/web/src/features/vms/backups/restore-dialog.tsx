@@ -1,5 +1,3 @@
-'use client';
-
 // The dialog that restores a VM backup as a copy or in place, or that opens its files.
 
 import { RestoreVmBackupInputSchema, type VmBackup } from '@quorate/core/api/vm-backups';

@@ -1,5 +1,3 @@
-'use client';
-
 // The fields of the restore dialog that choose the NICs and the identity of the restored VM.
 
 import { useFormContext, useWatch } from 'react-hook-form';

@@ -1,5 +1,3 @@
-'use client';
-
 import type { VmRestoreStatus } from '@quorate/core/api/vm-instant-restore';
 import type { Vm } from '@quorate/core/api/vms';
 import { describeRestore } from '@quorate/core/vm-backups/instant-restore';

@@ -1,5 +1,3 @@
-'use client';
-
 import {
   SITE_RESTORE_CONFIRMATION,
   type SiteItem,

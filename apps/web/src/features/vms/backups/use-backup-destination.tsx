@@ -1,5 +1,3 @@
-'use client';
-
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { useQuery } from '@tanstack/react-query';
 import { useController } from 'react-hook-form';

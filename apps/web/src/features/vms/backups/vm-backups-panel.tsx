@@ -1,5 +1,3 @@
-'use client';
-
 // The list of VM backups, shown on the Backups page and on the Backups tab of a VM.
 
 import type { VmBackup } from '@quorate/core/api/vm-backups';
