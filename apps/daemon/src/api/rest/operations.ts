@@ -17,7 +17,7 @@ export type RestOperation = {
   /** The dotted name, such as "cluster.removeMember". It is also the OpenAPI operation ID. */
   readonly procedure: string;
   readonly type: TRPCProcedureType;
-  readonly rest: RestMeta;
+  readonly rest: RestMeta & Required<Pick<RestMeta, 'status'>>;
   /** The primary path if this operation is an alias, or else null. */
   readonly aliasOf: string | null;
   readonly access: AccessRule;
@@ -61,7 +61,7 @@ export const restOperations = (): readonly RestOperation[] =>
     const operation = {
       procedure,
       type: definition.type,
-      rest,
+      rest: { ...rest, status: rest.status ?? 200 },
       aliasOf: null,
       access,
       projectRole: getRequiredProjectRole(meta),

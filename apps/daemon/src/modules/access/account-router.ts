@@ -39,7 +39,6 @@ const changePassword = selfProcedure
     rest: {
       method: 'POST',
       path: '/v1/account/password',
-      status: 200,
       summary: 'Change your password and sign out of your other sessions',
       tag: 'account',
     },
@@ -67,7 +66,6 @@ const confirmTwoFactor = selfProcedure
     rest: {
       method: 'POST',
       path: '/v1/account/2fa/confirm',
-      status: 200,
       summary: 'Confirm two-factor authentication with a TOTP code and get recovery codes',
       tag: 'account',
     },
@@ -83,7 +81,6 @@ const disableTwoFactor = selfProcedure
     rest: {
       method: 'POST',
       path: '/v1/account/2fa/disable',
-      status: 200,
       summary: 'Disable two-factor authentication for your account',
       tag: 'account',
     },
@@ -100,7 +97,6 @@ const newRecoveryCodes = selfProcedure
     rest: {
       method: 'POST',
       path: '/v1/account/2fa/recovery-codes',
-      status: 200,
       summary: 'Generate new recovery codes, replacing the old ones',
       tag: 'account',
     },
@@ -114,7 +110,6 @@ const beginIdentityLink = selfProcedure
     rest: {
       method: 'POST',
       path: '/v1/account/identity-link',
-      status: 200,
       summary: 'Start linking your account to the SSO provider',
       tag: 'account',
     },
@@ -133,7 +128,6 @@ const confirmIdentityLink = selfProcedure
     rest: {
       method: 'POST',
       path: '/v1/account/identity-link/confirm',
-      status: 200,
       summary: 'Finish linking your account to the SSO provider and sign out of your other sessions',
       tag: 'account',
     },
@@ -151,7 +145,6 @@ const removeIdentityLink = selfProcedure
     rest: {
       method: 'POST',
       path: '/v1/account/identity-link/remove',
-      status: 200,
       summary: 'Unlink your account from the SSO provider and sign out of your other sessions',
       tag: 'account',
     },
@@ -168,7 +161,7 @@ const PASSKEYS_PATH = '/v1/account/passkeys';
 
 const passkeys = t.router({
   list: selfProcedure
-    .meta({ rest: { method: 'GET', path: PASSKEYS_PATH, status: 200, summary: 'List your passkeys', tag: 'account' } })
+    .meta({ rest: { method: 'GET', path: PASSKEYS_PATH, summary: 'List your passkeys', tag: 'account' } })
     .output(ListPasskeysOutputSchema)
     .query(({ ctx, signal }) => ctx.services.account.listPasskeys({ actor: ctx.actor, signal: signal ?? ctx.closing })),
 
@@ -177,7 +170,6 @@ const passkeys = t.router({
       rest: {
         method: 'POST',
         path: `${PASSKEYS_PATH}/begin`,
-        status: 200,
         summary: 'Start registering a passkey for the origin of the request',
         tag: 'account',
       },
@@ -211,7 +203,6 @@ const passkeys = t.router({
       rest: {
         method: 'PATCH',
         path: `${PASSKEYS_PATH}/{id}`,
-        status: 200,
         summary: 'Rename one of your passkeys',
         tag: 'account',
       },
@@ -227,7 +218,6 @@ const passkeys = t.router({
       rest: {
         method: 'POST',
         path: `${PASSKEYS_PATH}/{id}/remove`,
-        status: 200,
         summary: 'Delete one of your passkeys',
         tag: 'account',
       },

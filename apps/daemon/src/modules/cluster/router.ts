@@ -74,7 +74,6 @@ const clusterMembers = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/cluster/members',
-      status: 200,
       summary: "List the etcd members and the cluster's failure tolerance",
       tag: 'cluster',
     },
@@ -88,7 +87,6 @@ const previewLeadership = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/cluster/leader',
-      status: 200,
       summary: 'Get the current leader and preview a leadership transfer',
       tag: 'cluster',
     },
@@ -103,7 +101,6 @@ const previewRemoval = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/cluster/members/{id}/removal',
-      status: 200,
       summary: 'Preview the effect of removing a member',
       tag: 'cluster',
     },
@@ -118,7 +115,6 @@ const promoteMember = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/cluster/members/{id}/promote',
-      status: 200,
       summary: 'Promote a learner or standby to a voter',
       tag: 'cluster',
     },
@@ -139,7 +135,6 @@ const addReplicaStatus = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/cluster/replicas/{tokenId}',
-      status: 200,
       summary: 'Get the join progress of a replica that is being added',
       tag: 'cluster',
     },
@@ -183,7 +178,6 @@ const rejoins = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/cluster/rejoins',
-      status: 200,
       summary: 'List rejoin requests from former replicas',
       tag: 'cluster',
     },
@@ -196,7 +190,6 @@ const approveRejoin = admissionProcedure
     rest: {
       method: 'POST',
       path: '/v1/cluster/rejoins/{name}/approve',
-      status: 200,
       summary: 'Approve a rejoin request, so that the replica joins as a learner with fresh data',
       tag: 'cluster',
     },
@@ -212,7 +205,6 @@ const denyRejoin = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/cluster/rejoins/{name}/deny',
-      status: 200,
       summary: 'Deny a rejoin request, regardless of the rejoin policy',
       tag: 'cluster',
     },
@@ -229,7 +221,6 @@ const removeMember = operatorProcedure
     rest: {
       method: 'DELETE',
       path: '/v1/cluster/members/{id}',
-      status: 200,
       summary: 'Remove a member from the cluster',
       tag: 'cluster',
     },
@@ -258,7 +249,6 @@ const simulate = viewerProcedure
     rest: {
       method: 'POST',
       path: '/v1/cluster/simulate',
-      status: 200,
       summary: 'Simulate the failure of members and network links',
       tag: 'cluster',
     },
@@ -276,7 +266,6 @@ const clusterStatus = memberProcedure
     rest: {
       method: 'GET',
       path: '/v1/cluster',
-      status: 200,
       summary: 'Get the cluster status as seen by this replica',
       tag: 'cluster',
     },
@@ -292,7 +281,6 @@ const takeOver = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/cluster/take-over',
-      status: 200,
       summary:
         'Replace the original cluster with this restored or cloned cluster, and resume suspended jobs, schedules, alerts and uploads',
       tag: 'cluster',
@@ -312,7 +300,6 @@ const transferLeadership = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/cluster/leader',
-      status: 200,
       summary: 'Transfer leadership to another voter',
       tag: 'cluster',
     },
@@ -344,7 +331,6 @@ const watchCluster = memberProcedure
     rest: {
       method: 'GET',
       path: '/v1/cluster/watch',
-      status: 200,
       summary: 'Stream the cluster status, starting with the current state',
       tag: 'cluster',
       events: ClusterStatusSchema,

@@ -36,7 +36,7 @@ declare module '../../platform/rpc/services' {
   }
 }
 
-const POST = { method: 'POST', status: 200, tag: 'manifests', bodyLimitBytes: MANIFEST_BODY_MAX_BYTES } as const;
+const POST = { method: 'POST', tag: 'manifests', bodyLimitBytes: MANIFEST_BODY_MAX_BYTES } as const;
 /** The calls that a round makes are audited and counted as writes individually. */
 const documentsProcedure = operatorProcedure.meta({ project: {}, record: 'never', writes: () => 0 });
 const getJsonSchema = lazy(createManifestJsonSchema);
@@ -79,7 +79,6 @@ export const manifestsRouter = t.router({
     .meta({
       rest: {
         method: 'GET',
-        status: 200,
         tag: 'manifests',
         path: '/v1/manifests/schema',
         summary: 'Get the JSON Schema of manifests',
@@ -93,7 +92,6 @@ export const manifestsRouter = t.router({
       project: { requiresProject: true },
       rest: {
         method: 'POST',
-        status: 200,
         tag: 'manifests',
         path: '/v1/manifests/export',
         summary: 'Export a manifest',

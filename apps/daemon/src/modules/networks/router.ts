@@ -41,7 +41,6 @@ export const networksRouter = t.router({
       rest: {
         method: 'GET',
         path: '/v1/networks/{name}/topology',
-        status: 200,
         tag: 'networks',
         summary: 'Get a network with its VMs, nodes and load balancers',
       },

@@ -50,7 +50,6 @@ export const projectsRouter = t.router({
       rest: {
         method: 'DELETE',
         path: '/v1/projects/{name}',
-        status: 200,
         tag: 'projects',
         summary: 'Delete an empty project',
       },

@@ -18,7 +18,7 @@ declare module '../../platform/rpc/services' {
   }
 }
 
-const get = { method: 'GET', status: 200, tag: 'tasks' } as const;
+const get = { method: 'GET', tag: 'tasks' } as const;
 const post = { method: 'POST', status: 202, tag: 'tasks' } as const;
 
 export const tasksRouter = t.router({

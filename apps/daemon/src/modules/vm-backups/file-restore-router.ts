@@ -29,7 +29,7 @@ export const downloadPurpose = ({ id, path }: VmBackupFile): string => `vm-backu
 const fileProcedure = (path: RestMeta['path'], summary: string) =>
   operatorProcedure.meta({
     project: BY_BACKUP_ID,
-    rest: { method: 'POST', path, status: 200, tag: 'vms', summary },
+    rest: { method: 'POST', path, tag: 'vms', summary },
     record: 'audit-only',
     countsAs: 'connection',
   });

@@ -40,7 +40,7 @@ const BACKUP_PATH = `${BACKUPS_PATH}/{id}`;
 const REPOSITORIES_PATH = '/v1/vm-backup-repositories';
 
 const readProcedure = (path: RestMeta['path'], summary: string) =>
-  viewerProcedure.meta({ rest: { method: 'GET', path, status: 200, tag: 'vms', summary } });
+  viewerProcedure.meta({ rest: { method: 'GET', path, tag: 'vms', summary } });
 /** Builds a route that responds with 202 as soon as its job is enqueued. */
 const taskProcedure = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
   operatorProcedure.meta({ rest: { method, path, status: 202, tag: 'vms', summary } });
@@ -117,7 +117,6 @@ export const vmBackupsRouter = t.router({
       rest: {
         method: 'POST',
         path: `${BACKUP_PATH}/undelete`,
-        status: 200,
         tag: 'vms',
         summary: 'Undelete a VM backup during its recovery period',
       },
@@ -175,7 +174,6 @@ export const vmBackupRepositoriesRouter = t.router({
       rest: {
         method: 'POST',
         path: `${REPOSITORIES_PATH}/{id}/export-password`,
-        status: 200,
         tag: 'vms',
         summary: 'Export the password of a backup repository for use with restic',
       },

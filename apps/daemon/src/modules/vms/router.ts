@@ -76,7 +76,7 @@ const readMeta = (
   project: NonNullable<ProcedureMeta['project']> = BY_NAME,
 ) => ({
   project,
-  rest: { method: 'GET', path, status: 200, tag: 'vms', summary } as const,
+  rest: { method: 'GET', path, tag: 'vms', summary } as const,
 });
 /** Builds a route that responds with 202 as soon as its job is enqueued. */
 const taskProcedure = (method: RestMeta['method'], path: RestMeta['path'], summary: string) =>
@@ -178,7 +178,6 @@ export const vmsRouter = t.router({
       rest: {
         method: 'POST',
         path: '/v1/placement/simulate',
-        status: 200,
         tag: 'vms',
         summary: 'Simulate the effect of node failures on VMs',
       },
@@ -244,7 +243,6 @@ export const vmsRouter = t.router({
       rest: {
         method: 'POST',
         path: `${VM_PATH}/cloud-init/check`,
-        status: 200,
         tag: 'vms',
         summary: 'Validate user data and a network configuration for a VM, which does not have to exist',
         bodyLimitBytes: CLOUD_INIT_BODY_MAX_BYTES,

@@ -48,7 +48,6 @@ const listEvents = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/events',
-      status: 200,
       summary: 'List cluster events, newest first',
       tag: 'events',
     },
@@ -69,7 +68,6 @@ const watchEvents = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/events/watch',
-      status: 200,
       summary: 'Stream cluster events, starting with recent events or after the last event received',
       tag: 'events',
       events: EventsMessageSchema,

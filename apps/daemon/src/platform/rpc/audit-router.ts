@@ -18,7 +18,6 @@ const listAudit = operatorProcedure
     rest: {
       method: 'GET',
       path: '/v1/audit',
-      status: 200,
       summary: 'List audit log entries, newest first',
       tag: 'audit',
     },
@@ -33,7 +32,6 @@ const verifyAudit = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/audit/verify',
-      status: 200,
       summary: 'Verify the hash chain of the audit log',
       tag: 'audit',
     },

@@ -73,8 +73,8 @@ export type RestMeta = {
   readonly aliases?: readonly `/v1/${string}`[];
   /** The maximum size of the request body, if the default of 64 KiB is too small. It also applies to tRPC. */
   readonly bodyLimitBytes?: number;
-  /** The HTTP status of a successful response. */
-  readonly status: 200 | 201 | 202 | 204;
+  /** The HTTP status of a successful response. Default: 200. */
+  readonly status?: 200 | 201 | 202 | 204;
   /** One sentence in the imperative mood. */
   readonly summary: string;
   readonly tag: RestTag;

@@ -25,7 +25,6 @@ const list = memberProcedure
     rest: {
       method: 'GET',
       path: '/v1/api-tokens',
-      status: 200,
       summary: 'List API tokens, without their secrets',
       tag: 'access',
     },
@@ -58,7 +57,7 @@ const create = memberProcedure
 
 const revoke = memberProcedure
   .meta({
-    rest: { method: 'DELETE', path: '/v1/api-tokens/{id}', status: 200, summary: 'Revoke an API token', tag: 'access' },
+    rest: { method: 'DELETE', path: '/v1/api-tokens/{id}', summary: 'Revoke an API token', tag: 'access' },
   })
   .input(RevokeApiTokenInputSchema.strict())
   .output(RevokeApiTokenOutputSchema)

@@ -21,7 +21,6 @@ const list = adminProcedure
     rest: {
       method: 'GET',
       path: '/v1/project-members/{project}',
-      status: 200,
       summary: 'List the users, OIDC groups and API tokens that have a role in a project',
       tag: 'access',
     },
@@ -37,7 +36,6 @@ const grant = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/project-members/{project}/grant',
-      status: 200,
       summary: 'Give a user, an OIDC group or an API token a role in a project',
       tag: 'access',
     },
@@ -56,7 +54,6 @@ const revoke = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/project-members/{project}/revoke',
-      status: 200,
       summary: 'Revoke the role of a user, an OIDC group or an API token in a project',
       tag: 'access',
     },

@@ -23,7 +23,6 @@ const list = selfProcedure
     rest: {
       method: 'GET',
       path: '/v1/sessions',
-      status: 200,
       summary: 'List your sessions (administrators can list the sessions of all users)',
       tag: 'access',
     },
@@ -37,7 +36,6 @@ const revoke = selfProcedure
     rest: {
       method: 'DELETE',
       path: '/v1/sessions/{id}',
-      status: 200,
       summary: "Revoke one of your sessions (administrators can revoke any user's session)",
       tag: 'access',
     },

@@ -48,7 +48,6 @@ const start = publicProcedure
     rest: {
       method: 'GET',
       path: '/v1/session/start',
-      status: 200,
       summary: 'Get the available sign-in methods and whether initial setup is required',
       tag: 'session',
     },
@@ -90,7 +89,6 @@ const refresh = selfProcedure
     rest: {
       method: 'POST',
       path: '/v1/session/refresh',
-      status: 200,
       summary: 'Get a new access token for the current session',
       tag: 'session',
     },
@@ -108,7 +106,6 @@ const transfer = publicProcedure
     rest: {
       method: 'POST',
       path: '/v1/session/transfer',
-      status: 200,
       summary: 'Continue a session on another replica, using the single-use `transferCode` from sign-in or refresh',
       tag: 'session',
     },
@@ -129,7 +126,6 @@ const end = selfProcedure
     rest: {
       method: 'POST',
       path: '/v1/session/end',
-      status: 200,
       summary: 'Sign out of the current session or of all your sessions',
       tag: 'session',
     },
@@ -150,7 +146,6 @@ const whoAmI = selfProcedure
     rest: {
       method: 'GET',
       path: '/v1/session',
-      status: 200,
       summary: 'Get the identity and role of the caller',
       tag: 'session',
     },
@@ -163,7 +158,6 @@ const oidcStart = publicProcedure
     rest: {
       method: 'POST',
       path: '/v1/session/oidc/start',
-      status: 200,
       summary: 'Start single sign-on (OIDC)',
       tag: 'session',
     },
@@ -202,7 +196,6 @@ const passkeyStart = publicProcedure
     rest: {
       method: 'POST',
       path: '/v1/session/passkey/start',
-      status: 200,
       summary: 'Get a WebAuthn challenge for signing in with a passkey',
       tag: 'session',
     },

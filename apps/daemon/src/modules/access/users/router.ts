@@ -21,13 +21,13 @@ declare module '../../../platform/rpc/services' {
 }
 
 const list = adminProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/users', status: 200, summary: 'List users', tag: 'access' } })
+  .meta({ rest: { method: 'GET', path: '/v1/users', summary: 'List users', tag: 'access' } })
   .input(PageInputSchema.strict())
   .output(ListUsersOutputSchema)
   .query(({ ctx, input }) => ctx.services.users.list(input));
 
 const get = adminProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/users/{id}', status: 200, summary: 'Get a user', tag: 'access' } })
+  .meta({ rest: { method: 'GET', path: '/v1/users/{id}', summary: 'Get a user', tag: 'access' } })
   .input(UserIdInputSchema.strict())
   .output(UserOutputSchema)
   .query(({ ctx, input }) => ({ user: ctx.services.users.get(input.id) }));
@@ -55,7 +55,6 @@ const update = adminProcedure
     rest: {
       method: 'PATCH',
       path: '/v1/users/{id}',
-      status: 200,
       summary: "Update a user's display name or role, or disable the user",
       tag: 'access',
     },
@@ -75,7 +74,6 @@ const remove = adminProcedure
     rest: {
       method: 'DELETE',
       path: '/v1/users/{id}',
-      status: 200,
       summary: "Delete a user and revoke the user's sessions and API tokens",
       tag: 'access',
     },
@@ -93,7 +91,6 @@ const resetPassword = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/users/{id}/reset-password',
-      status: 200,
       summary: "Reset a user's password and return the new password, which cannot be retrieved again",
       tag: 'access',
     },
@@ -111,7 +108,6 @@ const unlock = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/users/{id}/unlock',
-      status: 200,
       summary: 'Unlock an account that was locked after too many failed sign-in attempts',
       tag: 'access',
     },

@@ -36,7 +36,6 @@ const diffSnapshot = browseProcedure
     rest: {
       method: 'GET',
       path: '/v1/backups/{name}/diff',
-      status: 200,
       summary: 'Compare a cluster backup with the current state or with another backup',
       tag: 'backups',
     },
@@ -50,7 +49,6 @@ const compareRecord = browseProcedure
     rest: {
       method: 'GET',
       path: '/v1/backups/{name}/diff/record',
-      status: 200,
       summary: 'Compare the fields of one record in a cluster backup with the current state or another backup',
       tag: 'backups',
     },
@@ -64,7 +62,6 @@ const findLastSeen = browseProcedure
     rest: {
       method: 'GET',
       path: '/v1/backups/{name}/records/last-seen',
-      status: 200,
       summary: 'Find the latest cluster backup that contains a record, searching backward from this backup',
       tag: 'backups',
     },
@@ -82,7 +79,6 @@ const listRecordKinds = browseProcedure
     rest: {
       method: 'GET',
       path: '/v1/backups/{name}/records/kinds',
-      status: 200,
       summary: 'Count the records in a cluster backup by kind',
       tag: 'backups',
     },
@@ -97,7 +93,6 @@ const listRecords = browseProcedure
     rest: {
       method: 'GET',
       path: '/v1/backups/{name}/records',
-      status: 200,
       summary: 'List the records in a cluster backup',
       tag: 'backups',
     },
@@ -111,7 +106,6 @@ const showRecord = browseProcedure
     rest: {
       method: 'GET',
       path: '/v1/backups/{name}/records/value',
-      status: 200,
       summary: 'Get a record from a cluster backup, with secrets redacted',
       tag: 'backups',
     },
@@ -128,7 +122,6 @@ const revealRecord = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/backups/{name}/records/reveal',
-      status: 200,
       summary: 'Get a record from a cluster backup, including its hashes and encrypted values',
       tag: 'backups',
     },

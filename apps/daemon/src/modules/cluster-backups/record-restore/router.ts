@@ -25,7 +25,6 @@ const plan = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/backups/{name}/records/restore-plan',
-      status: 200,
       summary: 'Preview restoring individual records from a cluster backup',
       tag: 'backups',
     },
@@ -42,7 +41,6 @@ const start = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/backups/{name}/records/restore',
-      status: 200,
       summary: 'Restore individual records from a cluster backup',
       tag: 'backups',
     },
@@ -56,7 +54,6 @@ const undo = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/record-restores/{id}/undo',
-      status: 200,
       summary: 'Undo a restore of individual records',
       tag: 'backups',
     },
@@ -71,7 +68,6 @@ const list = operatorProcedure
     rest: {
       method: 'GET',
       path: '/v1/record-restores',
-      status: 200,
       summary: 'List the record restores of the last 24 hours',
       tag: 'backups',
     },

@@ -25,7 +25,6 @@ const status = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/recovery',
-      status: 200,
       summary: 'Check whether this replica can start a quorum recovery, and get the progress of the latest recovery',
       tag: 'cluster',
     },
@@ -38,7 +37,6 @@ const report = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/recovery/report',
-      status: 200,
       summary: 'Show which members are reachable and how up to date their Raft logs are',
       tag: 'cluster',
     },
@@ -51,7 +49,6 @@ const plan = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/recovery/plan',
-      status: 200,
       summary: 'Preview recovering the cluster from this replica, including blockers and possible data loss',
       tag: 'cluster',
     },

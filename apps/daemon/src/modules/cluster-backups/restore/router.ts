@@ -76,7 +76,6 @@ const plan = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/restore/plan',
-      status: 200,
       summary: 'Preview a cluster restore and check that every replica is ready for it',
       tag: 'backups',
     },
@@ -90,7 +89,6 @@ const planUndo = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/restore/{id}/undo-plan',
-      status: 200,
       summary: 'Preview the undo of a cluster restore',
       tag: 'backups',
     },
@@ -104,7 +102,6 @@ const changes = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/restore/changes',
-      status: 200,
       summary:
         'List the VMs, rules and credentials that the latest restore changed, or that a planned one would change',
       tag: 'backups',
@@ -119,7 +116,6 @@ const accept = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/restore/{id}/accept',
-      status: 200,
       summary: 'Accept the review of a cluster restore or recovery, and roll back the chosen records',
       tag: 'backups',
     },
@@ -167,7 +163,6 @@ const abort = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/restore/{id}/abort',
-      status: 200,
       summary: 'Abort a cluster restore that has not been committed yet',
       tag: 'backups',
     },
@@ -187,7 +182,6 @@ const status = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/restore',
-      status: 200,
       summary: 'Get the progress of the latest cluster restore on each replica',
       tag: 'backups',
     },

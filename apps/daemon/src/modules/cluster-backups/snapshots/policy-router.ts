@@ -25,7 +25,6 @@ const get = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/backups/policy',
-      status: 200,
       summary: 'Get the backup policy and its status on each replica',
       tag: 'backups',
     },
@@ -38,7 +37,6 @@ const preview = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/backups/policy/preview',
-      status: 200,
       summary: 'Preview which backups a policy would delete and when the next backup would run',
       tag: 'backups',
     },
@@ -52,7 +50,6 @@ const set = adminProcedure
     rest: {
       method: 'PUT',
       path: '/v1/backups/policy',
-      status: 200,
       summary: 'Set the cluster-wide backup policy',
       tag: 'backups',
     },
@@ -69,7 +66,6 @@ const reset = adminProcedure
     rest: {
       method: 'DELETE',
       path: '/v1/backups/policy',
-      status: 200,
       summary: 'Delete the cluster-wide backup policy, so that each replica uses its configuration file',
       tag: 'backups',
     },

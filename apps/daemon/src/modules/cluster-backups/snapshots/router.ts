@@ -97,7 +97,6 @@ const removeSnapshot = adminProcedure
     rest: {
       method: 'DELETE',
       path: '/v1/backups/{name}',
-      status: 200,
       summary: 'Delete a cluster backup from one replica or from all replicas',
       tag: 'backups',
     },
@@ -115,7 +114,6 @@ const listDeleted = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/backups/deleted',
-      status: 200,
       summary: 'List the deleted cluster backups that can be undeleted',
       tag: 'backups',
     },
@@ -128,7 +126,6 @@ const undeleteSnapshot = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/backups/{name}/undelete',
-      status: 200,
       summary: 'Undelete a cluster backup during its recovery period',
       tag: 'backups',
     },
@@ -160,7 +157,6 @@ const listSnapshots = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/backups',
-      status: 200,
       summary: 'List cluster backups and their copies, newest first',
       tag: 'backups',
     },
@@ -174,7 +170,6 @@ const showBackupStatus = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/backups/status',
-      status: 200,
       summary:
         'Get the backup status of each replica, the age of the latest verified backup and the measured restore time',
       tag: 'backups',
@@ -188,7 +183,6 @@ const showSnapshot = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/backups/{name}',
-      status: 200,
       summary: 'Get a cluster backup and its copies',
       tag: 'backups',
     },
@@ -210,7 +204,6 @@ const downloadSnapshot = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/backups/{name}/download',
-      status: 200,
       summary: 'Create temporary URLs for downloading a cluster backup and its manifest from this replica',
       tag: 'backups',
     },
@@ -225,7 +218,6 @@ const uploadSnapshot = adminProcedure
     rest: {
       method: 'POST',
       path: '/v1/backups/{name}/upload',
-      status: 200,
       summary: 'Create a temporary URL for uploading a cluster backup to this replica',
       tag: 'backups',
     },

@@ -27,7 +27,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { status: 200, tag: 'alerts' } as const;
+const rest = { tag: 'alerts' } as const;
 
 export const incidentsRouter = t.router({
   list: viewerProcedure

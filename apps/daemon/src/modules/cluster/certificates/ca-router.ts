@@ -24,7 +24,6 @@ const trusted = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/ca',
-      status: 200,
       summary: 'Get the CA certificate that clients must trust (both certificates during a CA rotation)',
       tag: 'certificates',
     },
@@ -38,7 +37,6 @@ const successor = publicProcedure
     rest: {
       method: 'GET',
       path: '/v1/ca/successor',
-      status: 200,
       summary: 'Check whether a pinned CA was rotated, and get the fingerprint of the current CA',
       tag: 'certificates',
     },
@@ -68,7 +66,6 @@ const listCertificates = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/certificates',
-      status: 200,
       summary: 'List the certificates of all replicas with their validity periods',
       tag: 'certificates',
     },

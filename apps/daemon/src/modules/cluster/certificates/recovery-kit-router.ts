@@ -51,7 +51,6 @@ const state = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/recovery-kit',
-      status: 200,
       summary: 'Get the creation time of the latest recovery kit and whether the kit is outdated',
       tag: 'certificates',
     },

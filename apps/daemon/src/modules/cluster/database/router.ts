@@ -16,7 +16,6 @@ const usage = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/cluster/database',
-      status: 200,
       summary: 'Get the size of the etcd database and its usage by record type',
       tag: 'cluster',
     },

@@ -25,7 +25,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { method: 'GET', status: 200, tag: 'diagnostics' } as const;
+const rest = { method: 'GET', tag: 'diagnostics' } as const;
 
 export const diagnosticsRouter = t.router({
   hosts: viewerProcedure

@@ -28,7 +28,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { status: 200, tag: 'cluster' } as const;
+const rest = { tag: 'cluster' } as const;
 
 export const dutiesProcedures = {
   setMember: operatorProcedure

@@ -16,7 +16,6 @@ const hostJoinState = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/host/join',
-      status: 200,
       summary: "Get the status of this host's latest join request",
       tag: 'cluster',
     },

@@ -47,7 +47,6 @@ const listJoinTokens = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/nodes/join-tokens',
-      status: 200,
       summary: 'List join tokens and the hosts that used them',
       tag: 'join tokens',
     },
@@ -83,7 +82,6 @@ const revokeJoinToken = operatorProcedure
     rest: {
       method: 'DELETE',
       path: '/v1/nodes/join-tokens/{id}',
-      status: 200,
       summary: 'Revoke a join token',
       tag: 'join tokens',
     },

@@ -17,7 +17,6 @@ const showSettings = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/settings',
-      status: 200,
       summary: 'Get the effective configuration of this replica, with secrets hidden',
       tag: 'settings',
     },
@@ -30,7 +29,6 @@ const list = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/settings/cluster',
-      status: 200,
       summary: 'List the cluster settings, and the replicas that override them',
       tag: 'settings',
     },
@@ -43,7 +41,6 @@ const update = adminProcedure
     rest: {
       method: 'PATCH',
       path: '/v1/settings/cluster',
-      status: 200,
       summary: 'Change cluster settings',
       tag: 'settings',
     },

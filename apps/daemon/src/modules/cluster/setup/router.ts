@@ -54,7 +54,6 @@ const status = publicProcedure
     rest: {
       method: 'POST',
       path: '/v1/setup/status',
-      status: 200,
       summary: "Get the progress of a new host's join or recovery, using the setup secret",
       tag: 'session',
     },

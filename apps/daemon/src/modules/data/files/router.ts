@@ -18,7 +18,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { status: 200, tag: 'files', path: '/v1/files/{name}' } as const;
+const rest = { tag: 'files', path: '/v1/files/{name}' } as const;
 
 export const filesRouter = t.router({
   list: viewerProcedure

@@ -26,7 +26,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { status: 200, tag: 'kv' } as const;
+const rest = { tag: 'kv' } as const;
 const keyEndpoint = { ...rest, path: '/v1/kv/keys/{key}', endsWithPath: true } as const;
 /** JSON escaping expands a byte to at most six bytes, and the rest of the body needs space too. */
 const BODY_MAX_BYTES = 7 * KV_VALUE_MAX_BYTES;

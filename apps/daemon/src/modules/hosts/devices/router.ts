@@ -18,7 +18,6 @@ export const hostDevicesRouter = t.router({
       rest: {
         method: 'GET',
         path: '/v1/hosts/{name}/devices',
-        status: 200,
         tag: 'hosts',
         summary: 'List the PCI and USB devices of a host',
       },

@@ -23,7 +23,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { method: 'GET', status: 200, tag: 'hosts' } as const;
+const rest = { method: 'GET', tag: 'hosts' } as const;
 
 export const hostsRouter = t.router({
   list: adminProcedure

@@ -21,7 +21,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { method: 'POST', status: 200, tag: 'hosts' } as const;
+const rest = { method: 'POST', tag: 'hosts' } as const;
 const PATH = '/v1/hosts/{name}/network';
 
 export const hostNetworksRouter = t.router({

@@ -25,7 +25,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { status: 200, tag: 'nodes', path: '/v1/nodes/{name}' } as const;
+const rest = { tag: 'nodes', path: '/v1/nodes/{name}' } as const;
 
 const { list, get, watch, setMetadata } = createResourceRoutes(nodeKind, {
   tag: rest.tag,

@@ -18,7 +18,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const get = { method: 'GET', status: 200, tag: 'hosts' } as const;
+const get = { method: 'GET', tag: 'hosts' } as const;
 const post = { method: 'POST', status: 202, tag: 'hosts' } as const;
 
 export const hostOperationsRouter = t.router({

@@ -21,7 +21,7 @@ declare module '../../../platform/rpc/services' {
 }
 
 const path = '/v1/hosts/{name}/replacement';
-const read = { method: 'GET', status: 200, tag: 'hosts' } as const;
+const read = { method: 'GET', tag: 'hosts' } as const;
 
 export const hostReplacementsRouter = t.router({
   list: adminProcedure

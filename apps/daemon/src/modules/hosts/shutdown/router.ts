@@ -14,7 +14,7 @@ declare module '../../../platform/rpc/services' {
 }
 
 const PATH = '/v1/cluster-shutdown';
-const get = { method: 'GET', status: 200, tag: 'hosts' } as const;
+const get = { method: 'GET', tag: 'hosts' } as const;
 const post = { ...get, method: 'POST' } as const;
 
 export const clusterShutdownRouter = t.router({

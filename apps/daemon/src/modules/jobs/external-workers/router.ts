@@ -37,7 +37,6 @@ const claimJobs = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/workers/{id}/claim',
-      status: 200,
       summary: 'Claim jobs for a worker, waiting if none are ready',
       tag: 'jobs',
     },
@@ -62,7 +61,6 @@ const syncWorker = operatorProcedure
       method: 'POST',
       path: '/v1/workers/{id}/sync',
       bodyLimitBytes: JOB_BULK_BODY_MAX_BYTES,
-      status: 200,
       summary: "Renew a worker's lease, report on many jobs and claim more jobs in one request",
       tag: 'jobs',
     },
@@ -101,7 +99,6 @@ const heartbeat = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/workers/{id}/heartbeat',
-      status: 200,
       summary: "Renew a worker's lease and list which of its jobs were canceled",
       tag: 'jobs',
     },
@@ -137,7 +134,6 @@ const completeJob = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/workers/{id}/jobs/{jobId}/complete',
-      status: 200,
       summary: 'Mark a claimed job as succeeded',
       tag: 'jobs',
     },
@@ -155,7 +151,6 @@ const failJob = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/workers/{id}/jobs/{jobId}/fail',
-      status: 200,
       summary: 'Report a failed attempt of a claimed job',
       tag: 'jobs',
     },
@@ -173,7 +168,6 @@ const releaseJob = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/workers/{id}/jobs/{jobId}/release',
-      status: 200,
       summary: 'Release a claimed job back to the queue without counting an attempt',
       tag: 'jobs',
     },
@@ -203,7 +197,6 @@ const listWorkers = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/workers',
-      status: 200,
       summary: 'List built-in and external workers',
       tag: 'jobs',
     },

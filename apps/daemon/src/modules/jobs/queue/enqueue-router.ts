@@ -96,7 +96,6 @@ export const enqueueBatch = operatorProcedure
       method: 'POST',
       path: '/v1/jobs/batch',
       bodyLimitBytes: JOB_BULK_BODY_MAX_BYTES,
-      status: 200,
       summary: 'Enqueue up to 1,000 independent jobs, each with its own result or error',
       tag: 'jobs',
     },

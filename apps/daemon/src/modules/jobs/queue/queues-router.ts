@@ -25,7 +25,6 @@ const changeQueue = operatorProcedure
     rest: {
       method: 'PATCH',
       path: '/v1/queues/{name}',
-      status: 200,
       summary: 'Set the concurrency limits and the retention of a queue',
       tag: 'jobs',
     },
@@ -43,7 +42,6 @@ const pauseQueue = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/queues/{name}/pause',
-      status: 200,
       summary: 'Pause a queue, so that no new jobs start',
       tag: 'jobs',
     },
@@ -60,7 +58,6 @@ const resumeQueue = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/queues/{name}/resume',
-      status: 200,
       summary: 'Resume a paused queue',
       tag: 'jobs',
     },
@@ -78,7 +75,6 @@ const drainQueue = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/queues/{name}/drain',
-      status: 200,
       summary: 'Pause a queue and wait for its running jobs to finish',
       tag: 'jobs',
     },

@@ -90,7 +90,6 @@ const removeJob = operatorProcedure
     rest: {
       method: 'DELETE',
       path: '/v1/jobs/{id}',
-      status: 200,
       summary: 'Delete a finished or quarantined job',
       tag: 'jobs',
     },
@@ -110,7 +109,6 @@ const readJobLog = viewerProcedure
       method: 'GET',
       path: '/v1/jobs/{id}/log',
       aliases: ['/v1/tasks/{id}/log'],
-      status: 200,
       summary: "Get a job's log, oldest line first",
       tag: 'jobs',
     },
@@ -129,7 +127,6 @@ const watchJobLog = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/jobs/{id}/log/watch',
-      status: 200,
       summary: "Stream a job's log until the job finishes",
       tag: 'jobs',
       events: JobLogMessageSchema,
@@ -156,7 +153,6 @@ const showJob = viewerProcedure
       method: 'GET',
       path: '/v1/jobs/{id}',
       aliases: ['/v1/tasks/{id}'],
-      status: 200,
       summary: 'Get a job and its attempts',
       tag: 'jobs',
     },
@@ -178,7 +174,6 @@ const listJobs = viewerProcedure
       method: 'GET',
       path: '/v1/jobs',
       aliases: ['/v1/tasks'],
-      status: 200,
       summary: 'List jobs, optionally filtered by phase, queue or kind',
       tag: 'jobs',
     },
@@ -200,7 +195,6 @@ const listQueues = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/queues',
-      status: 200,
       summary: 'List queues with the number of jobs in each phase',
       tag: 'jobs',
     },
@@ -227,7 +221,6 @@ const watchJob = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/jobs/{id}/watch',
-      status: 200,
       summary: "Stream a job's phase and progress until the job finishes",
       tag: 'jobs',
       events: JobSchema,
@@ -254,7 +247,6 @@ const waitForJobs = viewerProcedure
     rest: {
       method: 'POST',
       path: '/v1/jobs/wait',
-      status: 200,
       summary: 'Wait until one of many jobs finishes, and get the results',
       tag: 'jobs',
     },

@@ -27,7 +27,6 @@ const putSchedule = operatorProcedure
       method: 'PUT',
       path: '/v1/schedules/{name}',
       bodyLimitBytes: JOB_BODY_MAX_BYTES,
-      status: 200,
       summary: 'Create or replace a schedule',
       tag: 'jobs',
     },
@@ -41,7 +40,7 @@ const putSchedule = operatorProcedure
 
 const pauseSchedule = operatorProcedure
   .meta({
-    rest: { method: 'POST', path: '/v1/schedules/{name}/pause', status: 200, summary: 'Pause a schedule', tag: 'jobs' },
+    rest: { method: 'POST', path: '/v1/schedules/{name}/pause', summary: 'Pause a schedule', tag: 'jobs' },
     isOneWrite: true,
   })
   .input(ChangeScheduleInputSchema.strict())
@@ -55,7 +54,6 @@ const resumeSchedule = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/schedules/{name}/resume',
-      status: 200,
       summary: 'Resume a paused schedule',
       tag: 'jobs',
     },
@@ -73,7 +71,6 @@ const removeSchedule = operatorProcedure
     rest: {
       method: 'DELETE',
       path: '/v1/schedules/{name}',
-      status: 200,
       summary: 'Delete a schedule, keeping the jobs that it created',
       tag: 'jobs',
     },
@@ -120,7 +117,6 @@ const showSchedule = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/schedules/{name}',
-      status: 200,
       summary: 'Get a schedule and its next run times',
       tag: 'jobs',
     },
@@ -135,7 +131,7 @@ const showSchedule = viewerProcedure
 
 /** Lists schedules in name order. */
 const listSchedules = viewerProcedure
-  .meta({ rest: { method: 'GET', path: '/v1/schedules', status: 200, summary: 'List schedules', tag: 'jobs' } })
+  .meta({ rest: { method: 'GET', path: '/v1/schedules', summary: 'List schedules', tag: 'jobs' } })
   .input(ListSchedulesInputSchema.strict())
   .output(ListSchedulesOutputSchema)
   .query(({ ctx, input, signal }) => {

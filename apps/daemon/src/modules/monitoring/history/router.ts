@@ -19,7 +19,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const read = { method: 'GET', status: 200 } as const;
+const read = { method: 'GET' } as const;
 /** Hosts and pools belong to no project, and their metrics reveal the activity of all projects. */
 const clusterProcedure = (path: RestMeta['path'], tag: RestMeta['tag'], summary: string) =>
   viewerProcedure.meta({ project: 'cluster-only', rest: { ...read, path, tag, summary } });

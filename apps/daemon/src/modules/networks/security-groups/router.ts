@@ -26,7 +26,6 @@ export const securityGroupsRouter = t.router({
       project: { names: ['from', 'to'], isShared: (name) => name === PROXY_SOURCE || isIP(name) !== 0 },
       rest: {
         method: 'GET',
-        status: 200,
         tag: 'networks',
         path: '/v1/network-explain',
         summary: 'Explain whether a connection is allowed',

@@ -89,11 +89,11 @@ const buildRoutes = (kind: ResourceKind, options: RouteOptions<AnyResource>) => 
   const collection = `/v1/${kind.plural}` as const;
   const item = `${collection}/{name}` as const;
   const defaultRules = { list: FILTERED, create: { names: [NEW_NAME] } } as RouteOptions<unknown>['rules'];
-  const route = (operation: Operation, rest: Omit<RestMeta, 'status' | 'tag'> & Partial<RestMeta>) =>
+  const route = (operation: Operation, rest: Omit<RestMeta, 'tag'> & Partial<RestMeta>) =>
     viewerProcedure.meta({
       access: rest.method === 'GET' ? 'viewer' : role,
       project: rules[operation] ?? (kind.scope === 'cluster' ? 'cluster-only' : (defaultRules?.[operation] ?? BY_NAME)),
-      rest: { status: 200, tag, ...rest },
+      rest: { tag, ...rest },
     });
   return {
     list: route('list', { method: 'GET', path: collection, summary: `List ${kind.nouns}` })

@@ -24,7 +24,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const collectionRest = { status: 200, tag: 'images', path: '/v1/image-catalogs' } as const;
+const collectionRest = { tag: 'images', path: '/v1/image-catalogs' } as const;
 const itemRest = { ...collectionRest, path: '/v1/image-catalogs/{name}' } as const;
 
 export const imageCatalogsRouter = t.router({

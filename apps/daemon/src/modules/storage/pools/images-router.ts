@@ -26,7 +26,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { status: 200, tag: 'images', path: '/v1/images/{name}' } as const;
+const rest = { tag: 'images', path: '/v1/images/{name}' } as const;
 
 const requireUnreservedName = (name: string): void => {
   if (isBuildName(getLocalName(name, 'image')))

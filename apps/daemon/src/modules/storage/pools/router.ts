@@ -18,7 +18,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { status: 200, tag: 'storage pools', path: '/v1/pools/{name}' } as const;
+const rest = { tag: 'storage pools', path: '/v1/pools/{name}' } as const;
 
 /**
  * The tRPC and REST routes for storage pools. Only administrators may change pools, because a pool exposes a directory

@@ -24,7 +24,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { method: 'POST', status: 200, tag: 'hosts' } as const;
+const rest = { method: 'POST', tag: 'hosts' } as const;
 const PATH = '/v1/storage';
 
 export const storageRouter = t.router({

@@ -27,7 +27,6 @@ export const vmBackupPoliciesRouter = t.router({
       rest: {
         method: 'GET',
         path: '/v1/vm-backup-coverage',
-        status: 200,
         tag: 'vms',
         summary: 'List VMs with their latest backup and their policies',
       },

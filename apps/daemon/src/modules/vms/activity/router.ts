@@ -25,7 +25,6 @@ export const vmActivity = viewerProcedure
     rest: {
       method: 'GET',
       path: '/v1/vms/{name}/activity',
-      status: 200,
       tag: 'vms',
       summary: "List who changed a VM, with the old and new values, together with the VM's jobs and events",
     },

@@ -51,7 +51,6 @@ export const openConsole = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/vms/{name}/console',
-      status: 200,
       tag: 'vms',
       summary: "Create a single-use ticket for a VM's serial or VNC console",
     },
@@ -87,7 +86,6 @@ export const openTunnel = operatorProcedure
     rest: {
       method: 'POST',
       path: '/v1/vms/{name}/tunnel',
-      status: 200,
       tag: 'vms',
       summary: 'Create a single-use ticket for a TCP connection to a VM',
     },

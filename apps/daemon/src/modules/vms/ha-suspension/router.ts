@@ -17,7 +17,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { status: 200, tag: 'nodes', method: 'POST' } as const;
+const rest = { tag: 'nodes', method: 'POST' } as const;
 
 export const haRouter = t.router({
   status: viewerProcedure

@@ -12,7 +12,7 @@ import { CompressedStartSchema, DecompressedStartSchema } from '@quorate/core/vm
 import { operatorProcedure, toMutationContext } from '../../../platform/rpc/procedures';
 import { BY_NAME, CLUSTER_ROLE_BY_NAME } from '../../resources/admission/route-rules';
 
-const rest = { method: 'POST', tag: 'vms', status: 200 } as const;
+const rest = { method: 'POST', tag: 'vms' } as const;
 /** The description of a source lists up to 200 notes. */
 const withDescription = { ...rest, bodyLimitBytes: 512 * 1_024 } as const;
 

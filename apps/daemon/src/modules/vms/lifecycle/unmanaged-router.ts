@@ -18,7 +18,6 @@ export const unmanagedProcedures = {
       rest: {
         method: 'GET',
         path: '/v1/unmanaged-vms',
-        status: 200,
         tag: 'vms',
         summary: 'List the VMs that nodes have but the cluster has not adopted',
       },
@@ -45,7 +44,6 @@ export const unmanagedProcedures = {
       rest: {
         method: 'DELETE',
         path: VM_PATH,
-        status: 200,
         tag: 'vms',
         summary: 'Power off an unmanaged VM and remove it from its node, without deleting its volumes',
       },

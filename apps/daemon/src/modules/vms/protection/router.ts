@@ -27,7 +27,6 @@ export const protectionRouter = t.router({
       rest: {
         method: 'POST',
         path: `${PATH}/plan`,
-        status: 200,
         tag: 'vms',
         summary: 'Preview how VMs get shared storage, high availability and backups',
       },

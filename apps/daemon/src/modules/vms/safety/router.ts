@@ -19,7 +19,6 @@ export const safetyRouter = t.router({
       rest: {
         method: 'GET',
         path: '/v1/safety',
-        status: 200,
         tag: 'vms',
         summary: 'Get the effect of the failure of each host, and the VMs without a recent verified backup',
       },

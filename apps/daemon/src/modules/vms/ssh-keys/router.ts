@@ -17,7 +17,7 @@ declare module '../../../platform/rpc/services' {
   }
 }
 
-const rest = { status: 200, tag: 'SSH keys', path: '/v1/ssh-keys' } as const;
+const rest = { tag: 'SSH keys', path: '/v1/ssh-keys' } as const;
 
 export const sshKeysRouter = t.router({
   list: viewerProcedure

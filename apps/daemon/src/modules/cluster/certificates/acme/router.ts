@@ -14,7 +14,7 @@ declare module '../../../../platform/rpc/services' {
   }
 }
 
-const rest = { path: '/v1/acme', status: 200, tag: 'certificates' } as const;
+const rest = { path: '/v1/acme', tag: 'certificates' } as const;
 
 export const acmeRouter = t.router({
   get: viewerProcedure
