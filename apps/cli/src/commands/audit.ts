@@ -4,19 +4,53 @@ import { createReadStream, createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { ListAuditInputSchema, ListAuditOutputSchema } from '@quorate/core/api/audit';
+import { ListAuditInputSchema, ListAuditOutputSchema, type ListAuditOutput } from '@quorate/core/api/audit';
 import { type VerifyAuditOutput, VerifyAuditOutputSchema } from '@quorate/core/audit/chain';
-import { AUDIT_CLASSES } from '@quorate/core/audit/entry';
+import { AUDIT_CLASSES, type AuditEntry } from '@quorate/core/audit/entry';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { describeIssue } from '@quorate/core/text/validation';
 import { Command, Option } from 'commander';
 import { assertChainValid, createAuditExportVerifier } from '../audit-export-verifier';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
-import { formatAuditEntries, formatAuditVerification } from '../view/audit';
 import { defineCommand, defineCommandGroup, printResult } from './command';
 import { OVERWRITE_OPTION, requireWritableOutput, toTemporaryPath } from './output-file';
 import { type ListOptions, printPages, withPaging } from './paging';
+import { formatTime } from '@quorate/core/text/format';
+import { formatTable } from '../view/table';
+
+/** Formats a page of audit log entries, newest first, followed by the command that shows older entries. */
+const formatAuditEntries = ({ entries, nextCursor, searched }: ListAuditOutput): string => {
+  const list =
+    entries.length === 0
+      ? `No matching entries found (${searched} searched).\n`
+      : formatTable<AuditEntry>(
+          [
+            { title: 'CLASS', cell: (entry) => entry.class },
+            { title: 'SEQ', cell: (entry) => String(entry.seq) },
+            { title: 'TIME', cell: (entry) => formatTime(entry.at) },
+            { title: 'ACTOR', cell: (entry) => entry.actor.name || entry.actor.kind },
+            { title: 'SOURCE', cell: (entry) => entry.from },
+            { title: 'ACTION', cell: (entry) => entry.action },
+            { title: 'TARGET', cell: (entry) => entry.target },
+            {
+              title: 'RESULT',
+              cell: (entry) => (entry.code === null ? entry.result : `${entry.result} (${entry.code})`),
+            },
+          ],
+          entries,
+        );
+  return nextCursor === null ? list : `${list}\nOlder entries: quorate cluster audit list --cursor ${nextCursor}\n`;
+};
+
+/** Formats the summary of an audit log whose hash chains are intact. */
+const formatAuditVerification = ({ chains }: VerifyAuditOutput): string => {
+  const lines = chains.map(({ class: name, entries, firstSeq, lastSeq, lastHash }) => {
+    const subject = `The audit log of the class ${name}`;
+    return `${subject} is intact (${entries} ${entries === 1 ? 'entry' : 'entries'}, ${firstSeq} to ${lastSeq}).\nLatest hash: ${lastHash}\n`;
+  });
+  return lines.length === 0 ? 'The audit log is empty.\n' : lines.join('');
+};
 
 const auditExportCommand: CommandFactory = (run) =>
   defineCommand('export', 'Export the audit log as JSON Lines, class by class, and verify its hash chains.', [

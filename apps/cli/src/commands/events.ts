@@ -1,6 +1,6 @@
 // Implements `quorate cluster events`, which lists the cluster's events or streams new ones.
 
-import { EventsMessageSchema, ListEventsOutputSchema } from '@quorate/core/api/events';
+import { EventsMessageSchema, ListEventsOutputSchema, type ListEventsOutput } from '@quorate/core/api/events';
 import { AppError } from '@quorate/core/errors/app-error';
 import { EVENT_TYPES, type QuorateEvent } from '@quorate/core/events/event';
 import { type EventFilter, eventMatcher, expandTypes } from '@quorate/core/events/event-filter';
@@ -9,11 +9,11 @@ import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
-import { formatEvents } from '../view/events';
 import { defineCommand } from './command';
 import { findVmId } from './find-vm-id';
 import { type ListOptions, parseLimit, printPages, withPaging } from './paging';
 import { createDisconnectReporter } from './watch';
+import { formatTable } from '../view/table';
 
 type FollowOptions = {
   readonly client: QuorateClient;
@@ -116,4 +116,20 @@ const parseEventTypes = (list: string): string => {
     message: `--type: unknown event type ${JSON.stringify(unknown)}`,
     hint: `Valid event types: ${EVENT_TYPES.join(', ')}.`,
   });
+};
+
+/** Formats a page of `quorate cluster events`, newest first, followed by the command that shows older events. */
+const formatEvents = ({ events, nextCursor }: ListEventsOutput): string => {
+  if (events.length === 0) return 'No events found.\n';
+  const list = formatTable<QuorateEvent>(
+    [
+      { title: 'TIME', cell: (event) => formatTime(event.at) },
+      { title: 'EVENT', cell: (event) => event.type },
+      { title: 'SUBJECT', cell: (event) => event.subject },
+      { title: 'DETAIL', cell: (event) => event.detail },
+      { title: 'REPORTED BY', cell: (event) => event.event_src_id },
+    ],
+    events,
+  );
+  return nextCursor === null ? list : `${list}\nOlder events: quorate cluster events --cursor ${nextCursor}\n`;
 };

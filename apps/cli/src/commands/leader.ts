@@ -1,13 +1,40 @@
 // Implements `quorate cluster leader`, which shows the etcd leader and transfers leadership to another voter.
 
 import { TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
-import { LeadershipPreviewSchema } from '@quorate/core/cluster/reports';
+import { LeadershipPreviewSchema, type LeadershipPreview } from '@quorate/core/cluster/reports';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
-import { formatLeadership, formatLeadershipTransfer } from '../view/leadership';
 import { confirm, defineCommand, findMember, printResult } from './command';
 import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
+import { formatQuorumLine } from '../view/members';
+import { formatTable } from '../view/table';
+
+type Candidate = LeadershipPreview['candidates'][number];
+
+/** Formats the current leader, the candidates that could take over, and the quorum. */
+const formatLeadership = (leadership: LeadershipPreview): string => {
+  const leader = leadership.leader === null ? 'none' : `${leadership.leader.name} (${leadership.leader.id})`;
+  const { candidates } = leadership;
+  return `leader: ${sanitizeLine(leader)}\n${candidates.length === 0 ? '' : `\n${formatTable(columns, candidates)}`}\n${formatQuorumLine(leadership.quorum)}\n`;
+};
+
+const formatLeadershipTransfer = ({ leader, successor, consequences }: LeadershipPreview): string => {
+  const title = `transfer leadership from ${leader?.name ?? '(none)'} to ${successor?.name ?? '(none)'}`;
+  return `${sanitizeLine(title)}\n\n${consequences.map((line) => `- ${sanitizeLine(line)}\n`).join('')}`;
+};
+
+const columns = [
+  { title: 'ID', cell: (candidate: Candidate) => candidate.id },
+  { title: 'NAME', cell: (candidate: Candidate) => (candidate.name === '' ? '(not started)' : candidate.name) },
+  {
+    title: 'LAG',
+    cell: (candidate: Candidate) => (candidate.lagEntries === null ? '-' : String(candidate.lagEntries)),
+    align: 'right' as const,
+  },
+  { title: 'CAN LEAD', cell: (candidate: Candidate) => candidate.reason ?? 'yes' },
+];
 
 const leaderShowCommand = defineQueryCommand('leader')({
   description: 'Show the current etcd leader and the voters that could take over.',

@@ -8,18 +8,52 @@ import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
-import { ENFORCED_COLUMN, formatEnforcement } from '../view/security-groups';
+import { ENFORCED_COLUMN, formatEnforcement, formatExplanation } from '../view/security-groups';
 import { type Column, formatKeyValues, formatTable } from '../view/table';
-import { defineCommand, parseWholeNumber, printResult } from './command';
+import { defineCommand, parseWholeNumber, printResult, validateInput } from './command';
 import { defineQueryCommand } from './declared-commands';
 import { connectLanCommand } from './host-network';
 import { withLabelOptions } from './labels';
 import { loadBalancerCommand } from './load-balancer';
-import { networkExplainCommand } from './network-explain';
 import { networkSetCommand, parseAddressRange } from './network-set';
 import { defineResourceCommand } from './resource-commands';
 import { createResource, updateResource } from './resource-requests';
 import { securityGroupCommand } from './security-group';
+import {
+  ConnectionExplanationSchema,
+  ExplainConnectionInputSchema,
+} from '@quorate/core/networks/connection-explanation';
+import { Option } from 'commander';
+
+type ExplainOptions = { readonly protocol?: 'tcp' | 'udp' | 'icmp'; readonly network?: string };
+
+const networkExplainCommand: CommandFactory = (run) =>
+  defineCommand('explain', 'Show whether a connection is allowed, and by which rule. No packets are sent.', [
+    'quorate network explain web1 db1:5432',
+    'quorate network explain @proxy web1:22',
+    'quorate network explain web1 192.0.2.10 --protocol icmp',
+  ])
+    .argument('<from>', 'VM, IP address, or @proxy for load balancers, port forwards and "quorate ssh"')
+    .argument('<to:port>', 'VM, load balancer or IP address, with the port; put an IPv6 address in brackets')
+    .addOption(new Option('--protocol <protocol>', 'protocol (default: tcp)').choices(['tcp', 'udp', 'icmp']))
+    .option('--network <name>', 'network to use if a VM has several NICs')
+    .action(
+      run(async (session, { protocol, network }: ExplainOptions, [from = '', destination = '']) => {
+        const [, bracketed, plain, port] = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(destination) ?? [];
+        const request = {
+          from,
+          to: bracketed ?? plain ?? destination,
+          protocol,
+          network,
+          port: port ? Number(port) : undefined,
+        };
+        const input = validateInput(ExplainConnectionInputSchema, request, 'network explain');
+        const result = await (await session.connect()).request(ConnectionExplanationSchema, (api, callOptions) =>
+          api.securityGroups.explain.query(input, callOptions),
+        );
+        printResult(session, result, () => formatExplanation(result));
+      }),
+    );
 
 const NAME_ARGUMENT = ['<network>', 'name of the network'] as const;
 

@@ -6,7 +6,12 @@ import { DevicesPanel } from '../../features/hosts/devices-panel';
 import { HostsPanel } from '../../features/hosts/hosts-panel';
 import { ReplacementPanels } from '../../features/hosts/replacement-panel';
 import { AppFrame } from '../app-frame';
-import { HostPage } from './host-page';
+import { HostFailurePanel } from '../../components/host-failure';
+import { LoadingBoundary } from '../../components/lazy-dialog';
+import { HostView } from '../../features/hosts/host-view';
+import { lazyHostCharts } from '../../features/metrics/lazy-host-charts';
+import { HostVmsPanel } from '../../features/vms/host-vms-panel';
+import { usePreload } from '../../lib/lazy-component';
 
 /** The list of hosts or of devices, or one host if the URL has `?name=`. */
 export const HostsRoute = () => {
@@ -35,5 +40,34 @@ export const HostsRoute = () => {
         </>
       )}
     </AppFrame>
+  );
+};
+
+/** Adds the VMs and the graphs, which other features provide, to the page of one host. */
+const HostPage = ({ name }: { readonly name: string }) => {
+  usePreload(lazyHostCharts);
+  return (
+    <HostView
+      name={name}
+      notice={
+        <>
+          <OperationCards
+            matches={({ kind, subject }) =>
+              subject?.type === 'host' && subject.name === name && kind !== 'host.network'
+            }
+          />
+          <ReplacementPanels host={name} />
+        </>
+      }
+      summary={
+        <>
+          <HostFailurePanel name={name} />
+          <LoadingBoundary>
+            <lazyHostCharts.Component name={name} />
+          </LoadingBoundary>
+        </>
+      }
+      vms={<HostVmsPanel node={name} />}
+    />
   );
 };

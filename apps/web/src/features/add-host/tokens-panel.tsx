@@ -11,10 +11,18 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
-import { RevokeTokenDialog } from './revoke-token-dialog';
-import { joinTokenPagesQuery, useInvalidateTokens } from './token-queries';
+import { joinTokenPagesQuery, useInvalidateTokens, tokenFilters } from './token-queries';
 import { getJoinTokenState, sortTokens } from './token-state';
 import { TokenTable } from './token-table';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { formatPlural } from '../../lib/format';
+
+type RevokeTokenDialogProps = {
+  readonly token: JoinToken;
+  /** The reason why the token cannot be revoked now, or null. */
+  readonly disabledReason: string | null;
+  readonly onClose: () => void;
+};
 
 type TokensPanelProps = {
   /** The reason why no token can be revoked now, or null. */
@@ -94,5 +102,29 @@ export const TokensPanel = ({ disabledReason }: TokensPanelProps) => {
         />
       )}
     </Panel>
+  );
+};
+
+const RevokeTokenDialog = ({ token, disabledReason, onClose }: RevokeTokenDialogProps) => {
+  const remainingUses = token.maxUses - token.uses.length;
+  return (
+    <ConfirmDialog
+      title={token.name === null ? 'Revoke this token?' : `Revoke the token “${token.name}”?`}
+      verb="Revoke token"
+      icon={Ban}
+      disabledReason={disabledReason}
+      request={(api) => api.joinTokens.revoke.mutate}
+      input={{ id: token.id }}
+      refresh={tokenFilters}
+      awaitRefresh
+      errorTitle="Failed to revoke the token"
+      onClose={onClose}
+    >
+      <p>
+        The token has {formatPlural(remainingUses, 'remaining use')} and will be revoked immediately. Hosts that have
+        already joined and joins that are in progress are not affected.
+      </p>
+      <p className="font-mono text-xs text-faint">{token.id}</p>
+    </ConfirmDialog>
   );
 };

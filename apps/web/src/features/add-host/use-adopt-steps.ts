@@ -4,8 +4,17 @@ import type { UseFormReturn } from 'react-hook-form';
 import { useApiForm } from '../../components/form/use-api-form';
 import type { ApiFailure } from '../../lib/api-failure';
 import { ADOPT_FORM, type AdoptDraft, type DraftErrors, getFieldForError, toAdoptInput } from './adopt-draft';
-import { type AdoptErrorDetails, getAdoptErrorDetails } from './adopt-error';
 import { useAdoptHost } from './adopt-queries';
+import { toClientError } from '@quorate/client/client-error';
+import type { JoinCheck } from '@quorate/core/cluster/join-saga';
+
+/** The structured details of a rejected adoption. */
+type AdoptErrorDetails = {
+  /** The host's error code if the host rejected the request, otherwise the cluster's error code. */
+  readonly code: string;
+  /** The preflight checks that failed on the host. */
+  readonly failed: readonly JoinCheck[];
+};
 
 type Rejection = {
   readonly failure: ApiFailure;
@@ -106,4 +115,14 @@ const toRejection = (
   const { code, failed } = getAdoptErrorDetails(error);
   const field = getFieldForError(code);
   return { failure, title, failed, fields: field === null ? {} : { [field]: failure.message } };
+};
+
+/**
+ * Extracts the error code and the failed checks from the error of a rejected adoption. The cluster has already
+ * validated the shape of this data.
+ */
+const getAdoptErrorDetails = (error: unknown): AdoptErrorDetails => {
+  const { code, data } = toClientError(error);
+  const { host, failed } = data as { host?: { code?: string }; failed?: readonly JoinCheck[] };
+  return { code: host?.code ?? code, failed: Array.isArray(failed) ? failed : [] };
 };

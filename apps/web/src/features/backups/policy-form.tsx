@@ -1,10 +1,9 @@
 import { toClientError } from '@quorate/client/client-error';
 import { roleAllows } from '@quorate/core/access/role-allows';
-import type { BackupPolicy } from '@quorate/core/api/backup-policy';
-import { SetBackupPolicyInputSchema } from '@quorate/core/api/backup-policy';
+import { type BackupPolicy, SetBackupPolicyInputSchema } from '@quorate/core/api/backup-policy';
 import { isNewBucket } from '@quorate/core/cluster-backups/snapshots/off-site-location';
 import { useQuery } from '@tanstack/react-query';
-import { Save } from 'lucide-react';
+import { Save, LifeBuoy } from 'lucide-react';
 import { useEffect, useEffectEvent, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -27,8 +26,10 @@ import {
 import { ConfigOverrides, DestinationFields, PolicyFields } from './policy-fields';
 import { PolicyPreview } from './policy-preview';
 import { policyPreviewQuery } from './policy-queries';
-import { useRecoveryKitStep } from './recovery-kit-step';
 import { useSetPolicy } from './use-set-policy';
+import { RecoveryKitDialog } from '../../components/recovery-kit/recovery-kit-dialog';
+import { recoveryKitQuery } from '../../components/recovery-kit/recovery-kit-query';
+import { useSessionState } from '../../lib/session/session-context';
 
 type PolicyFormProps = {
   /** The latest version of the policy. The parent keeps polling it while the form is open. */
@@ -230,3 +231,43 @@ const PolicyConflictNotice = ({ current, edited, onDiscard, onKeep }: PolicyConf
     </div>
   </Notice>
 );
+
+/**
+ * The step of the policy form that has the user save a recovery kit before a new object store is used.
+ *
+ * @returns `isPending` is true until a current kit exists. The form renders `content` outside its `form` element.
+ */
+const useRecoveryKitStep = (isNewBucket: boolean) => {
+  const { data, isError } = useQuery({ ...recoveryKitQuery(useTRPC()), enabled: isNewBucket });
+  const session = useSessionState();
+  const user = session.phase === 'signed-in' ? session.user : null;
+  const [isOpen, setIsOpen] = useState(false);
+  const isPending = isNewBucket && data?.problem !== null;
+  const action = (
+    <Button
+      size="small"
+      icon={LifeBuoy}
+      disabledReason={user === null ? 'Sign in with a user account. API tokens cannot create recovery kits.' : null}
+      onClick={() => setIsOpen(true)}
+    >
+      Create recovery kit
+    </Button>
+  );
+  return {
+    isPending,
+    content: (
+      <>
+        {isPending && (data !== undefined || isError) && (
+          <Notice tone="warning" title="Save a recovery kit first">
+            <p>
+              Backups in the object store are encrypted. If all hosts are lost, you can restore them only with a current
+              recovery kit and its passphrase.
+            </p>
+            <div>{action}</div>
+          </Notice>
+        )}
+        {isOpen && user && <RecoveryKitDialog hasPassword={user.hasPassword} onClose={() => setIsOpen(false)} />}
+      </>
+    ),
+  };
+};

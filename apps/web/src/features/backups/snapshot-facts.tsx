@@ -1,11 +1,10 @@
 import { formatEncoding } from '@quorate/core/cluster-backups/snapshots/format-encoding';
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
-import { capitalize, formatBytes, formatCount } from '../../lib/format';
+import { capitalize, formatBytes, formatCount, formatTimestamp } from '../../lib/format';
 import { CopyButton } from '../../ui/copy-button';
 import { Fact } from '../../ui/fact';
 import { formatElapsed } from './format-elapsed';
 import { originLabels } from './snapshot-labels';
-import { SnapshotTime } from './snapshot-time';
 
 /** Shows the metadata from a backup's manifest. */
 export const SnapshotFacts = ({ snapshot }: { readonly snapshot: Snapshot }) => (
@@ -41,3 +40,26 @@ export const SnapshotFacts = ({ snapshot }: { readonly snapshot: Snapshot }) => 
     </Fact>
   </dl>
 );
+
+/**
+ * Shows a time in the user's time zone and in UTC, which backup file names use. Shows only UTC if the two are the same.
+ */
+const SnapshotTime = ({
+  at,
+  inRow = false,
+}: {
+  /** The time in ISO 8601 format. */ readonly at: string;
+  /** Shows both times on one line instead of two. */
+  readonly inRow?: boolean;
+}) => {
+  const atMs = Date.parse(at);
+  const utc = formatTimestamp(atMs, 'utc');
+  const local = formatTimestamp(atMs, 'local');
+  const isLocalUtc = new Date(atMs).getTimezoneOffset() === 0;
+  return (
+    <time dateTime={at} className={`tabular-nums ${inRow ? 'flex flex-wrap gap-x-3' : 'flex flex-col'}`}>
+      <span className="whitespace-nowrap">{isLocalUtc ? utc : local}</span>
+      {!isLocalUtc && <span className="text-xs whitespace-nowrap text-faint">{utc}</span>}
+    </time>
+  );
+};

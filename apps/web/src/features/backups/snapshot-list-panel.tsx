@@ -8,7 +8,7 @@ import { ListSearch, useSearch } from '../../components/list-search';
 import { ListFailure } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { formatPlural } from '../../lib/format';
+import { formatPlural, formatBytes, formatList } from '../../lib/format';
 import type { QueryChanges } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -18,10 +18,15 @@ import { Skeleton } from '../../ui/skeleton';
 import { VirtualList } from '../../ui/virtual-list';
 import { invalidateBackups } from './backup-queries';
 import { hasSnapshotFilter, matchesFilter, NO_SNAPSHOT_FILTER, type SnapshotFilter } from './snapshot-filter';
-import { SNAPSHOT_STATES, stateStyles } from './snapshot-labels';
-import { SnapshotRow } from './snapshot-row';
+import { SNAPSHOT_STATES, stateStyles, describeSnapshotState, originLabels } from './snapshot-labels';
 import { TakeSnapshotButton } from './take-snapshot-button';
 import { type Snapshots, useSnapshots } from './use-snapshots';
+import { roleAllows } from '@quorate/core/access/role-allows';
+import { PageLink } from '../../components/page-link';
+import { TimeText } from '../../components/time-text';
+import { StatusLabel } from '../../ui/status-label';
+
+type SnapshotRowProps = { readonly snapshot: Snapshot; readonly onOpen: (name: string) => void };
 
 type SnapshotListPanelProps = {
   readonly filter: SnapshotFilter;
@@ -165,5 +170,43 @@ const ListBody = ({ list, matchingSnapshots, selection, isFiltered: hasFilter, o
       onEndNear={list.loadMore}
       footer={list.isComplete ? formatPlural(matchingSnapshots.length, 'backup') : 'Loading…'}
     />
+  );
+};
+
+/** One line of the list of cluster backups. Clicking anywhere in the row opens the details. */
+const SnapshotRow = ({ snapshot, onOpen }: SnapshotRowProps) => {
+  const { name, state, copies, origin, isOfThisCluster, isFromEarlierGeneration } = snapshot;
+  const { tone, label } = stateStyles[state];
+  const canBrowse = roleAllows(usePageContext().currentUser.role, 'operator');
+  const foreignText = isFromEarlierGeneration ? 'created before a restore' : 'from another cluster';
+  const details = [
+    tone !== 'ok' && describeSnapshotState(snapshot),
+    !isOfThisCluster && foreignText,
+    `on ${formatList(copies.map(({ replica }) => replica))}`,
+    originLabels[origin],
+  ];
+  return (
+    <div className="relative flex min-h-8 items-center gap-x-4 px-4 whitespace-nowrap hover:bg-raised/60 max-sm:flex-wrap max-sm:py-1">
+      <button
+        type="button"
+        onClick={() => onOpen(name)}
+        className="min-h-6 rounded-sm text-left font-medium after:absolute after:inset-0 focus-visible:outline-none focus-visible:after:outline-2 focus-visible:after:-outline-offset-2 focus-visible:after:outline-accent"
+      >
+        <TimeText at={snapshot.takenAt} />
+        <span className="sr-only">{`Backup ${name}, ${label.toLowerCase()}: details`}</span>
+      </button>
+      <StatusLabel tone={tone}>{label}</StatusLabel>
+      <span className="min-w-0 grow truncate text-soft max-sm:basis-full">{details.filter(Boolean).join(', ')}</span>
+      <span className="tabular-nums">{formatBytes(snapshot.sizeBytes)}</span>
+      {canBrowse && (
+        <PageLink
+          href={`/backups?browse=${name}`}
+          aria-label={`Browse ${name}`}
+          className="relative inline-flex min-h-6 items-center rounded-sm font-medium text-accent hover:underline"
+        >
+          Browse
+        </PageLink>
+      )}
+    </div>
   );
 };

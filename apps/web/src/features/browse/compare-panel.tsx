@@ -3,7 +3,7 @@ import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snaps
 import { useQuery } from '@tanstack/react-query';
 import { Equal, RefreshCw } from 'lucide-react';
 import { useTRPC } from '../../lib/api-context';
-import { formatCount, formatPlural, formatTimestamp } from '../../lib/format';
+import { formatCount, formatPlural, formatTimestamp, formatBytes } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { type TimeZone, timeZonePreference } from '../../lib/time-zone';
 import { Button } from '../../ui/button';
@@ -18,10 +18,14 @@ import { BrowseFailure } from './browse-failure';
 import { type BrowseParams, CHANGES, LIVE } from './browse-params';
 import { snapshotNamesQuery } from './browse-queries';
 import { changeStyles, formatSideName } from './change-styles';
-import { DifferenceRow } from './difference-row';
 import { DifferenceSumsPanel } from './difference-sums-panel';
 import { OpeningProgress } from './opening-progress';
 import { type Differences, useDifferences } from './use-differences';
+import type { RecordDifference } from '@quorate/core/api/browse';
+import { StatusLabel } from '../../ui/status-label';
+import { PathText } from './record-row';
+
+type DifferenceRowProps = { readonly difference: RecordDifference; readonly onOpen: (path: string) => void };
 
 const ROW_HEIGHT = 37;
 
@@ -167,3 +171,30 @@ const CompareFilters = ({ params, snapshots, onChange }: CompareFiltersProps) =>
 
 const formatBackupLabel = (name: string, zone: TimeZone): string =>
   `Backup from ${formatTimestamp(parseSnapshotTime(name) ?? 0, zone)}`;
+
+/**
+ * A row of the comparison list, with the type of change and the sizes before and after. Clicking the row opens both
+ * versions of the record.
+ */
+const DifferenceRow = ({ difference: { path, kind, change, before, after }, onOpen }: DifferenceRowProps) => {
+  const { tone, icon, label } = changeStyles[change];
+  return (
+    <div className="relative grid grid-cols-[6.5rem_minmax(0,1fr)] items-start gap-x-3 px-4 py-2 hover:bg-raised/60 md:grid-cols-[6.5rem_minmax(0,1fr)_10rem]">
+      <StatusLabel tone={tone} icon={icon}>
+        {label}
+      </StatusLabel>
+      <button
+        type="button"
+        aria-label={`${label}: record ${path}: compare versions`}
+        onClick={() => onOpen(path)}
+        className="min-w-0 truncate rounded-sm text-left font-mono text-xs leading-5 after:absolute after:inset-0 focus-visible:outline-none focus-visible:after:outline-2 focus-visible:after:-outline-offset-2 focus-visible:after:outline-accent"
+        title={path}
+      >
+        <PathText path={path} kind={kind} />
+      </button>
+      <span className="col-start-2 text-xs leading-5 text-faint tabular-nums md:col-start-3 md:text-right">
+        {[before, after].map((head) => (head === null ? '–' : formatBytes(head.sizeBytes))).join(' → ')}
+      </span>
+    </div>
+  );
+};

@@ -15,12 +15,14 @@ import { type BrowseParams, browseHref } from './browse-params';
 import { recordQuery, snapshotNamesQuery } from './browse-queries';
 import { OpeningProgress } from './opening-progress';
 import { RecordComparison } from './record-comparison';
-import { RecordFacts } from './record-facts';
 import { describeSearch, outcomeLabels } from './record-search';
 import { RecordValue } from './record-value';
 import { RestoreButton } from './restore-button';
 import type { RestoreDialogComponent } from './restore-dialog-types';
 import { useFindRecord } from './use-find-record';
+import type { RecordHead } from '@quorate/core/api/browse';
+import { formatBytes, formatCount } from '../../lib/format';
+import { Fact } from '../../ui/fact';
 
 type RecordDrawerProps = {
   readonly params: BrowseParams;
@@ -153,3 +155,18 @@ const FindRecord = ({ path }: { readonly path: string }) => {
     </div>
   );
 };
+
+/** Shows a record's metadata: its type, size, etcd revisions and lease. */
+const RecordFacts = ({ record }: { readonly record: RecordHead }) => (
+  <dl className="grid grid-cols-2 gap-x-6 gap-y-3">
+    <Fact name="Type">{record.kind}</Fact>
+    <Fact name="Size">{formatBytes(record.sizeBytes)}</Fact>
+    <Fact name="Created at revision">{formatCount(record.createRevision)}</Fact>
+    <Fact name="Modified at revision">{formatCount(record.modRevision)}</Fact>
+    {record.isLeased && (
+      <Fact name="Lease" wide>
+        This record is temporary, and is deleted when it expires. The value shown is from the time of the backup.
+      </Fact>
+    )}
+  </dl>
+);

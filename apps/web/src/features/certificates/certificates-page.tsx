@@ -5,7 +5,7 @@ import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { TextWithTimes } from '../../components/text-with-times';
-import { useTRPC } from '../../lib/api-context';
+import { useTRPC, type Trpc } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { formatList, formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
@@ -13,10 +13,22 @@ import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { CaPanel } from './ca-panel';
-import { CertificateList } from './certificate-list';
-import { certificatesQuery } from './certificates-query';
-import { getExpiryTone, listDistinctCas, sortByExpiry } from './describe-expiry';
+import {
+  getExpiryTone,
+  listDistinctCas,
+  sortByExpiry,
+  CERTIFICATE_USAGES,
+  describeRenewalMode,
+  getExpiryAdvice,
+  type ReplicaCertificate,
+} from './describe-expiry';
 import { lazyAcmePanel, lazyRotationPanel, lazyUploadPanel } from './lazy-panels';
+import { LIVE_SLOW } from '../../lib/query-options';
+import { Help } from '../../components/help';
+import { DataTable } from '../../ui/data-table';
+import { Countdown, FingerprintText } from './certificate-facts';
+
+type CertificateListProps = { readonly certificates: readonly ReplicaCertificate[]; readonly nowMs: number };
 
 /**
  * The Certificates page. Shows the cluster CA, the ACME or uploaded certificate, the CA and key
@@ -109,3 +121,49 @@ export const CertificatesPage = () => {
     </>
   );
 };
+
+/** Follows the certificates of all replicas for the Certificates page. */
+const certificatesQuery = (trpc: Trpc) => trpc.certificates.list.queryOptions(undefined, LIVE_SLOW);
+
+const getName = ({ use, replica }: ReplicaCertificate): string => `${CERTIFICATE_USAGES[use].name} of ${replica}`;
+
+/** Lists the replicas' certificates in the given order. A certificate that expires soon also shows what to do. */
+const CertificateList = ({ certificates, nowMs }: CertificateListProps) => (
+  <DataTable
+    label="Certificates"
+    isWide
+    rows={certificates}
+    getRowId={({ replica, use, fingerprint }) => `${replica} ${use} ${fingerprint}`}
+    columns={[
+      {
+        header: 'Certificate',
+        cell: (certificate) => (
+          <span className="whitespace-nowrap">
+            <span className="font-medium">{certificate.replica}</span> {CERTIFICATE_USAGES[certificate.use].name}{' '}
+            <Help topic={getName(certificate)} text={CERTIFICATE_USAGES[certificate.use].purpose} />
+          </span>
+        ),
+        sortValue: ({ replica }) => replica,
+      },
+      {
+        header: 'Expires in',
+        cell: (certificate) => <Countdown certificate={certificate} nowMs={nowMs} />,
+        sortValue: (certificate) => certificate.notAfter,
+      },
+      {
+        header: 'Renewal',
+        cell: (certificate) => {
+          const remainingMs = Date.parse(certificate.notAfter) - nowMs;
+          const isValid = getExpiryTone(certificate, remainingMs) === 'ok';
+          return isValid ? describeRenewalMode(certificate) : getExpiryAdvice(certificate, remainingMs);
+        },
+      },
+      { header: 'Hostnames and IPs', truncate: 'normal', cell: ({ hosts }) => hosts.join(', ') || 'None' },
+      {
+        header: 'Fingerprint',
+        cell: (certificate) => <FingerprintText certificate={certificate} certificateName={getName(certificate)} />,
+      },
+    ]}
+    rowProps={(certificate) => ({ 'aria-label': getName(certificate) })}
+  />
+);

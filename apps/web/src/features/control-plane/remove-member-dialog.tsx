@@ -10,9 +10,19 @@ import { Checkbox } from '../../ui/checkbox';
 import { Skeleton } from '../../ui/skeleton';
 import type { MemberDialogProps } from './member-dialog-props';
 import { removalPreviewQuery } from './member-queries';
-import { RemovalPreviewView } from './removal-preview-view';
 import { removalDisabledReason } from './removal-readiness';
 import { REPLICAS_PANEL_ID } from './replicas-panel-id';
+import type { RemovalPreview } from '@quorate/core/cluster/reports';
+import { Consequences } from '../../components/consequences';
+import { StatusLabel } from '../../ui/status-label';
+import type { Tone } from '../../ui/tone';
+import { QuorumChange } from './quorum-change';
+
+const VERDICT_DISPLAY = {
+  safe: { tone: 'ok', label: 'Safe' },
+  unsafe: { tone: 'warning', label: 'Unsafe' },
+  refused: { tone: 'critical', label: 'Not allowed' },
+} as const satisfies Record<RemovalPreview['verdict'], { readonly tone: Tone; readonly label: string }>;
 
 /**
  * Confirms removing a replica or evicting a learner. The dialog shows the daemon's safety check and requires the
@@ -69,5 +79,25 @@ export const RemoveMemberDialog = ({ member, disabledReason, onClose, onDone }: 
         </Checkbox>
       )}
     </ConfirmDialog>
+  );
+};
+
+/**
+ * Shows the daemon's preview of a removal: the failure tolerance before and after, the verdict and the consequences.
+ */
+const RemovalPreviewView = ({ preview }: { readonly preview: RemovalPreview }) => {
+  const verdict = VERDICT_DISPLAY[preview.verdict];
+  return (
+    <div className="flex flex-col gap-4">
+      <QuorumChange before={preview.before} after={preview.after} />
+      <div className="flex flex-col gap-2">
+        <div role="status" aria-label="Safety check">
+          <StatusLabel tone={verdict.tone} pill>
+            {verdict.label}
+          </StatusLabel>
+        </div>
+        <Consequences lines={preview.consequences} />
+      </div>
+    </div>
   );
 };

@@ -1,8 +1,10 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
-import { describeLinks } from './describe-links';
-import { LinkTable } from './link-table';
+import { describeLinks, LINK_STATE_STYLES } from './describe-links';
+import { memberLabel } from '../../components/member-label';
+import { formatRoundTrip } from '../../lib/format';
+import { DataTable } from '../../ui/data-table';
 
 /** Shows the Raft links between the replicas. */
 export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) => {
@@ -25,5 +27,45 @@ export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) =>
         <LinkTable status={status} />
       )}
     </Panel>
+  );
+};
+
+const LinkTable = ({ status }: { readonly status: ClusterStatus }) => {
+  const getName = (id: string): string => {
+    const member = status.members.find((candidate) => candidate.id === id);
+    return member ? memberLabel(member) : id;
+  };
+  return (
+    <DataTable
+      label="Raft links"
+      rows={status.links}
+      getRowId={(link) => `${link.fromId}-${link.toId}`}
+      columns={[
+        {
+          header: 'Between',
+          cell: (link) => (
+            <>
+              {getName(link.fromId)} and {getName(link.toId)}
+            </>
+          ),
+          sortValue: (link) => getName(link.fromId),
+        },
+        {
+          header: 'State',
+          cell: (link) => (
+            <StatusLabel tone={LINK_STATE_STYLES[link.state].tone}>{LINK_STATE_STYLES[link.state].label}</StatusLabel>
+          ),
+          sortValue: (link) => link.state,
+        },
+        {
+          header: 'Round-trip time',
+          align: 'right',
+          cell: (link) =>
+            link.rttMs === null ? <span className="text-faint">not measured</span> : formatRoundTrip(link.rttMs),
+          sortValue: (link) => link.rttMs,
+          isDescendingFirst: true,
+        },
+      ]}
+    />
   );
 };

@@ -2,13 +2,14 @@ import { useQuery } from '@tanstack/react-query';
 import { History } from 'lucide-react';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
-import { useTRPC } from '../../lib/api-context';
+import { useTRPC, type Trpc } from '../../lib/api-context';
 import { navigate } from '../../lib/navigate';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { recentEventsQuery } from './event-query';
 import { LogLine } from './log-line';
 import { toEventItem } from './log-query';
+
+const RECENT_EVENT_COUNT = 8;
 
 /** The overview's list of the most recent events. */
 export const EventsPanel = () => {
@@ -47,3 +48,9 @@ export const EventsPanel = () => {
     </Panel>
   );
 };
+
+/**
+ * Returns the query options for the most recent events. The live status stream invalidates the query whenever the
+ * cluster changes.
+ */
+const recentEventsQuery = (trpc: Trpc) => trpc.events.list.queryOptions({ limit: RECENT_EVENT_COUNT });

@@ -1,12 +1,12 @@
-import { ArrowUp, History, Pause, Play, ShieldCheck } from 'lucide-react';
+import { ArrowUp, History, Pause, Play, ShieldCheck, Download, X } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
-import { useState } from 'react';
+import { useState, useEffect, useRef } from 'react';
 import { SearchHalted, useInfiniteScroll } from '../../components/infinite-scroll';
 import { ListFailure } from '../../components/list-state';
 import { useApi } from '../../lib/api-context';
-import type { ApiFailure } from '../../lib/api-failure';
+import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 import { formatCount } from '../../lib/format';
-import { useApiMutation } from '../../lib/use-api-mutation';
+import { useApiMutation, type ApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
@@ -14,11 +14,27 @@ import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
 import { VirtualList } from '../../ui/virtual-list';
 import { AuditDrawer } from './audit-drawer';
-import { AuditExport } from './audit-export';
-import { AuditReports } from './audit-reports';
 import { LogFilters } from './log-filters';
 import { LogHeader, LogLine } from './log-line';
 import { type Log, useLog } from './use-log';
+import type { VerifyAuditOutput } from '@quorate/core/audit/chain';
+import { FailureNotice } from '../../components/failure-notice';
+import { usePageContext } from '../../components/page-context';
+import { Notice } from '../../ui/notice';
+import { AUDIT_CLASS_LABELS, type AuditFilter, isEmptyAuditFilter } from './audit-filter';
+import { describeVerification } from './describe-verification';
+import { saveFile } from '../../lib/save-file';
+import { exportAudit } from './audit-queries';
+
+type AuditExportProps = {
+  readonly filter: AuditFilter;
+  readonly onFailure: (failure: ApiFailure | null) => void;
+};
+
+type AuditReportsProps = {
+  readonly verify: ApiMutation<undefined, VerifyAuditOutput>;
+  readonly exportFailure: ApiFailure | null;
+};
 
 const ROW_HEIGHT = 33;
 
@@ -132,3 +148,68 @@ const LogList = ({ log }: { readonly log: Log }) => {
     </>
   );
 };
+
+/** Shows the result of the audit log verification and any export error. */
+const AuditReports = ({ verify, exportFailure }: AuditReportsProps) => {
+  const { readBlockedReason } = usePageContext();
+  const verdict = verify.data && !verify.isPending ? describeVerification(verify.data) : null;
+  if (verdict === null && verify.failure === null && exportFailure === null) return null;
+  return (
+    <div className="flex flex-col gap-3 border-b border-line p-4">
+      {verdict && (
+        <Notice tone={verdict.tone} role={verdict.tone === 'critical' ? 'alert' : 'status'} title={verdict.title}>
+          <p>{verdict.text}</p>
+          {verify.data?.chains.map(
+            ({ class: name, lastHash }) =>
+              lastHash && (
+                <p key={name} className="font-mono text-xs wrap-anywhere text-soft">
+                  {name === 'security' ? 'Latest hash' : AUDIT_CLASS_LABELS[name]}: {lastHash}
+                </p>
+              ),
+          )}
+        </Notice>
+      )}
+      {verify.failure && (
+        <FailureNotice failure={verify.failure} hint={readBlockedReason} errorTitle="Failed to verify the audit log" />
+      )}
+      {exportFailure && (
+        <FailureNotice failure={exportFailure} hint={readBlockedReason} errorTitle="Failed to export the audit log" />
+      )}
+    </div>
+  );
+};
+
+/** A button that downloads the matching entries as NDJSON. It shows the progress and can cancel the export. */
+const AuditExport = ({ filter, onFailure }: AuditExportProps) => {
+  const api = useApi();
+  const [searched, setSearched] = useState<number | null>(null);
+  const running = useRef<AbortController | null>(null);
+  useEffect(() => () => running.current?.abort(), []);
+
+  const start = async (): Promise<void> => {
+    const stop = new AbortController();
+    running.current = stop;
+    setSearched(0);
+    onFailure(null);
+    try {
+      save(await exportAudit(api, filter, { signal: stop.signal, onProgress: setSearched }));
+    } catch (error) {
+      if (!stop.signal.aborted) onFailure(toApiFailure(error));
+    } finally {
+      setSearched(null);
+    }
+  };
+  if (searched !== null)
+    return (
+      <Button size="small" icon={X} onClick={() => running.current?.abort()}>
+        Cancel export ({formatCount(searched)} entries read)
+      </Button>
+    );
+  return (
+    <Button size="small" icon={Download} onClick={() => void start()}>
+      {isEmptyAuditFilter(filter) ? 'Export audit log' : 'Export matching changes'}
+    </Button>
+  );
+};
+
+const save = (blob: Blob): void => saveFile(`audit-${new Date().toISOString().slice(0, 10)}.ndjson`, blob);

@@ -1,4 +1,4 @@
-import type { RecoveryPlanOutput, RecoveryStatus } from '@quorate/core/api/recovery';
+import type { RecoveryPlanOutput, RecoveryStatus, Recovery, Survivor } from '@quorate/core/api/recovery';
 import { useQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';
 import type { CurrentUser } from '../../components/page-context';
@@ -7,13 +7,20 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
-import type { RecoveryStage } from './describe-recovery';
+import { type RecoveryStage, describeSurvivor } from './describe-recovery';
 import { RecoveryConfirm } from './recovery-confirm';
 import { ConfirmedLosses, RecoveryLosses } from './recovery-losses';
-import { RecoveryProgress } from './recovery-progress';
 import { recoveryPlanQuery } from './recovery-queries';
-import { RecoveryResult } from './recovery-result';
-import { SurvivorList } from './survivor-list';
+import { CircleCheck, LoaderCircle } from 'lucide-react';
+import { TimeText } from '../../components/time-text';
+import { capitalizeSentence, formatCount } from '../../lib/format';
+import { PageLink } from '../../components/page-link';
+import { Fact } from '../../ui/fact';
+import { Notice } from '../../ui/notice';
+import { memberLabel } from '../../components/member-label';
+import { StatusLabel } from '../../ui/status-label';
+
+type RecoveryProgressProps = { readonly recovery: Recovery; readonly name: string; readonly isUnreachable: boolean };
 
 type RecoveryWizardProps = {
   readonly status: RecoveryStatus;
@@ -92,3 +99,119 @@ const SurvivorsStep = ({ plan, failure }: SurvivorsStepProps) => (
     {plan && <SurvivorList plan={plan} />}
   </>
 );
+
+/** Lists the steps that the replica has logged during a quorum recovery, and says when the replica is restarting. */
+const RecoveryProgress = ({ recovery, name, isUnreachable }: RecoveryProgressProps) => {
+  const isFinished = recovery.outcome !== 'open';
+  return (
+    <>
+      <ol aria-label="Recovery steps" className="flex flex-col gap-1.5">
+        {recovery.steps.map(({ at, text }, index) => (
+          <li key={`${at}-${text}`} className="flex items-start gap-2">
+            {isFinished || index < recovery.steps.length - 1 ? (
+              <CircleCheck aria-hidden className="mt-0.5 size-4 shrink-0 text-ok" />
+            ) : (
+              <LoaderCircle aria-hidden className="mt-0.5 size-4 shrink-0 text-accent motion-safe:animate-spin" />
+            )}
+            <span className="min-w-0 grow wrap-anywhere">{capitalizeSentence(text)}</span>
+            <span className="text-xs text-faint">
+              <TimeText at={at} />
+            </span>
+          </li>
+        ))}
+      </ol>
+      <p role="status" className="text-soft">
+        {!isFinished && isUnreachable ? `${name} is restarting. The dashboard will reconnect automatically.` : ''}
+      </p>
+    </>
+  );
+};
+
+/** The last step of the quorum recovery wizard. It shows the result and explains how to add replicas. */
+const RecoveryResult = ({ status }: { readonly status: RecoveryStatus }) => {
+  const { recovery, name, lostForMs } = status;
+  return (
+    <>
+      <Notice
+        tone={lostForMs === null ? 'ok' : 'info'}
+        role="status"
+        title={lostForMs === null ? `${name} is running as a single-host cluster` : `${name} is starting`}
+      >
+        <p className="text-soft">
+          The cluster cannot tolerate a failure now.{' '}
+          <PageLink href="/add-host" className="font-medium text-accent underline underline-offset-4">
+            Add two hosts
+          </PageLink>{' '}
+          on new or wiped hosts. To rejoin an old host, run{' '}
+          <code className="font-mono text-xs">quorated join --invite qri_… --force</code>.
+        </p>
+      </Notice>
+      {recovery !== null && (
+        <dl className="grid grid-cols-2 gap-x-4 gap-y-2.5 tabular-nums sm:grid-cols-4">
+          <Fact name="Keys">
+            {recovery.verification === null ? 'Unknown' : formatCount(recovery.verification.keys)}
+          </Fact>
+          <Fact name="Replayed to revision">
+            {recovery.verification === null ? 'Unknown' : formatCount(recovery.verification.revision)}
+          </Fact>
+          <Fact name="Original data">
+            <span className="font-mono text-xs wrap-anywhere">
+              {recovery.folder === null ? 'Not on this host' : `set-aside/${recovery.folder}`}
+            </span>
+          </Fact>
+        </dl>
+      )}
+    </>
+  );
+};
+
+/** Lists every member for the quorum recovery wizard, with its reachability and the position of its Raft log. */
+const SurvivorList = ({ plan }: { readonly plan: RecoveryPlanOutput }) => (
+  <ul
+    aria-label="Host status"
+    className="grid grid-cols-1 gap-px overflow-hidden rounded-lg border border-line bg-line md:grid-cols-2 xl:grid-cols-3"
+  >
+    {plan.members.map((survivor) => (
+      <SurvivorItem key={survivor.id} survivor={survivor} plan={plan} />
+    ))}
+  </ul>
+);
+
+const SurvivorItem = ({ survivor, plan }: { readonly survivor: Survivor; readonly plan: RecoveryPlanOutput }) => {
+  const { report, reachableAddresses, role } = survivor;
+  const description = describeSurvivor(survivor, plan);
+  const entriesBehind = plan.survivors.find(({ memberId }) => memberId === survivor.id)?.entriesBehind ?? null;
+  return (
+    <li aria-label={memberLabel(survivor)} className="flex min-w-0 flex-col gap-2.5 bg-surface px-4 py-3">
+      <div className="flex items-start justify-between gap-3">
+        <span className="min-w-0 font-semibold wrap-anywhere">
+          {memberLabel(survivor)}
+          {role !== 'voter' && <span className="font-normal text-soft"> ({role})</span>}
+        </span>
+        <StatusLabel tone={description.tone} pill>
+          {description.label}
+        </StatusLabel>
+      </div>
+      {description.detail !== null && <p className="text-soft wrap-anywhere">{description.detail}</p>}
+      {reachableAddresses.length > 0 && description.tone === 'critical' && (
+        <p className="font-mono text-xs text-soft wrap-anywhere">{reachableAddresses.join(' ')}</p>
+      )}
+      {report === null ? (
+        <p className="text-soft">The state of this host's data is unknown.</p>
+      ) : (
+        <dl className="grid grid-cols-2 gap-x-4 gap-y-2 tabular-nums">
+          <Fact name="Last log term and index">
+            {report.lastTerm}, {formatCount(report.lastIndex)}
+          </Fact>
+          <Fact name="Log entries behind">
+            {entriesBehind === null || entriesBehind === '0' ? '0' : formatCount(entriesBehind)}
+          </Fact>
+          <Fact name="Last write">
+            <TimeText at={new Date(report.lastWriteAtMs).toISOString()} />
+          </Fact>
+          <Fact name="Commit index">{formatCount(report.commitIndex)}</Fact>
+        </dl>
+      )}
+    </li>
+  );
+};

@@ -3,10 +3,10 @@ import { useInfiniteQuery } from '@tanstack/react-query';
 import { CalendarClock, CalendarPlus } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
-import { formatListCount, ListSearch, NothingFound, useSearch } from '../../components/list-search';
+import { formatListCount, ListSearch, NothingFound, useSearch, searchInput } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
-import { useTRPC } from '../../lib/api-context';
+import { useTRPC, type Trpc } from '../../lib/api-context';
 import { formatList, formatPlural } from '../../lib/format';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
@@ -14,7 +14,9 @@ import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { type ScheduleAction, ScheduleItem } from './schedule-item';
-import { schedulesQuery } from './schedule-queries';
+import { LIVE, PAGINATED } from '../../lib/query-options';
+
+const PAGE_SIZE = 200;
 
 const scheduleDialog = createLazyDialog(() => import('./schedule-dialog').then((file) => file.ScheduleDialog));
 const actionDialog = createLazyDialog(() =>
@@ -126,3 +128,14 @@ const UnreadableSchedulesNotice = ({ unreadable }: { readonly unreadable: readon
     </p>
   </Notice>
 );
+
+/** Lists the schedules with their next run times, page by page. */
+const schedulesQuery = (trpc: Trpc, search: string) =>
+  trpc.schedules.list.infiniteQueryOptions(
+    { limit: PAGE_SIZE, ...searchInput(search) },
+    {
+      ...PAGINATED,
+      // Search results are not live, because a search reads every schedule.
+      ...(search === '' && LIVE),
+    },
+  );

@@ -5,10 +5,20 @@ import type { ApiFailure } from '../../lib/api-failure';
 import { takeFragment } from '../../lib/session/url-fragment';
 import { type Segment, Segmented } from '../../ui/segmented';
 import { GateScreen } from './gate-screen';
-import { SetupForm } from './setup-form';
-import { SetupJoinForm } from './setup-join-form';
-import { type SetupOperation, SetupProgress } from './setup-progress';
+import { type SetupOperation, SetupProgress, type SetupOperationProps, useStartOperation } from './setup-progress';
 import { SetupRecoverForm } from './setup-recover-form';
+import { SetupInputSchema } from '@quorate/core/api/session';
+import { FormText, FormTextArea } from '../../components/form/fields';
+import { useApiForm } from '../../components/form/use-api-form';
+import { useSession } from '../../lib/session/session-context';
+import { useSubmit } from '../../lib/use-submit';
+import { Button } from '../../ui/button';
+import { GateForm } from './gate-form';
+import { checkNewPassword, NewPasswordFields } from './new-password-fields';
+import { checkSetupSecret, SetupSecretField, type SetupSecretProps } from './setup-secret-field';
+import { SetupJoinInputSchema } from '@quorate/core/api/setup';
+import { AdvancedOptions } from '../../components/form/advanced-options';
+import { toOptional } from '../../components/form/form-rules';
 
 const CHOICES = [
   { value: 'create', label: 'Create a cluster' },
@@ -73,3 +83,85 @@ const Footnote = () => (
     <DocumentLink to="getting-started/install#first-boot">Learn more</DocumentLink>
   </p>
 );
+
+/** Creates the first administrator of a new cluster, and signs that user in. */
+const SetupForm = (props: SetupSecretProps) => {
+  const session = useSession();
+  const { form, control } = useApiForm({
+    schema: SetupInputSchema,
+    defaultValues: { secret: props.secret, userName: 'admin', next: '', again: '' },
+    toInput: ({ secret, userName, next }) => ({ secret: secret.trim(), userName, password: next }),
+    fields: { password: 'next' },
+    messages: { userName: 'Use lowercase letters, digits, ".", "_", "-" or "@", and start with a letter or digit.' },
+    check: (values) => ({ secret: checkSetupSecret(values.secret), ...checkNewPassword(values, values.userName) }),
+  });
+  const request = useSubmit();
+  return (
+    <>
+      {request.failure && <FailureNotice failure={request.failure} errorTitle="Failed to create the administrator" />}
+      <GateForm
+        form={form}
+        onSubmit={(input) => request.submit(async () => session.accept(await session.api.session.setup.mutate(input)))}
+      >
+        <SetupSecretField {...props} />
+        <FormText
+          control={control}
+          name="userName"
+          label="Username"
+          inputName="username"
+          autoComplete="username"
+          autoCapitalize="none"
+          spellCheck={false}
+          required
+        />
+        <NewPasswordFields />
+        <Button type="submit" variant="primary" busy={request.isBusy}>
+          Create administrator
+        </Button>
+      </GateForm>
+    </>
+  );
+};
+
+/** Joins this new host to a cluster. The invitation determines whether the host becomes a replica or a node. */
+const SetupJoinForm = (props: SetupSecretProps & SetupOperationProps) => {
+  const { api } = useSession();
+  const { form, control } = useApiForm({
+    schema: SetupJoinInputSchema,
+    defaultValues: { secret: props.secret, invitation: '', name: '' },
+    toInput: ({ secret, invitation, name }) => ({ secret: secret.trim(), invitation, name: toOptional(name) }),
+    check: ({ secret }) => ({ secret: checkSetupSecret(secret) }),
+  });
+  const { isBusy, start } = useStartOperation(props);
+  return (
+    <GateForm
+      form={form}
+      onSubmit={(input) => start(async () => ({ kind: 'join', ...(await api.setup.join.mutate(input)) }))}
+    >
+      <SetupSecretField {...props} />
+      <FormTextArea
+        control={control}
+        name="invitation"
+        label="Invitation"
+        hint="In the cluster's dashboard, select Add host, and copy the invitation."
+        rows={5}
+        required
+        placeholder="qri_…"
+      />
+      <AdvancedOptions>
+        <FormText
+          control={control}
+          name="name"
+          label="Name in the cluster"
+          hint="Optional. By default, the host keeps its name, or gets the name of the host that it replaces."
+          mono
+          autoCapitalize="none"
+          spellCheck={false}
+        />
+      </AdvancedOptions>
+      <Button type="submit" variant="primary" busy={isBusy}>
+        Join cluster
+      </Button>
+    </GateForm>
+  );
+};

@@ -1,16 +1,15 @@
+import type * as z from 'zod';
 import { toClientError } from '@quorate/client/client-error';
-import type { EndSessionOutput, SignInOptions } from '@quorate/core/api/session';
-import { SignInInputSchema } from '@quorate/core/api/session';
+import { type EndSessionOutput, type SignInOptions, SignInInputSchema } from '@quorate/core/api/session';
 import { ExternalLink } from 'lucide-react';
 import { useEffect, useState } from 'react';
-import type * as z from 'zod';
 import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { useApiForm } from '../../components/form/use-api-form';
 import { type ApiFailure, isOutcomeUnknown, toApiFailure } from '../../lib/api-failure';
 import { pagePath } from '../../lib/navigate';
-import { restoreMarkerStorage } from '../../lib/restore-marker';
+import { restoreMarkerStorage, type RestoreMarker } from '../../lib/restore-marker';
 import type { Session } from '../../lib/session/session';
 import { useSession, useSessionState } from '../../lib/session/session-context';
 import { useSubmit } from '../../lib/use-submit';
@@ -20,7 +19,6 @@ import { getPasskeyAssertion, getPasskeyUnavailableReason } from './authenticato
 import { GateForm } from './gate-form';
 import { GateScreen } from './gate-screen';
 import { saveTicket } from './oidc-callback';
-import { RestoreNotice } from './restore-notice';
 import { toSignInCode } from './sign-in-code';
 
 const RESTORE_TIMEOUT_MS = 60_000;
@@ -256,3 +254,22 @@ const useSignOutProvider = (): EndSessionOutput['provider'] => {
   }, [signOutRequest]);
   return provider;
 };
+
+/** Explains on the sign-in screen that a restore signed the user out, and which credentials are valid now. */
+const RestoreNotice = ({ marker }: { readonly marker: RestoreMarker }) => (
+  <Notice
+    tone="info"
+    role="status"
+    title={
+      marker.name === null
+        ? 'You were signed out because a restore is being undone'
+        : 'You were signed out because the cluster is being restored'
+    }
+  >
+    <p className="wrap-anywhere">
+      The operation continues in the background. Sign in with your current password. Your account must also exist in{' '}
+      {marker.name === null ? 'the data from before the restore' : `the backup ${marker.name}`}. Sign-in completes as
+      soon as Quorate has restarted, and the dashboard then shows the result.
+    </p>
+  </Notice>
+);

@@ -45,8 +45,11 @@ import { SaveImageDialog } from './save-image-dialog';
 import { CloneDialog, DeleteDialog, ResizeDiskDialog, SnapshotDialog } from './vm-dialogs';
 import { MoveDialog, RenameDialog } from './vm-move-dialogs';
 import { PowerOffDialog, RebootDialog, ResetDialog, ShutdownDialog } from './vm-power-dialogs';
-import { VmRequestWarnings } from './vm-request-warnings';
 import { AddNicDialog, HaDialog, SettingsDialog, SizeDialog, VmLabelsDialog } from './vm-value-dialogs';
+import { useQuery, useQueryClient } from '@tanstack/react-query';
+import { requestWarningsQuery, setRequestWarnings } from '../../lib/request-warnings';
+import { Button } from '../../ui/button';
+import { Notice } from '../../ui/notice';
 
 const DIALOGS = {
   shutdown: ShutdownDialog,
@@ -223,3 +226,30 @@ export const useVmActions = (vms: readonly Vm[]) => {
 };
 
 export type VmActions = ReturnType<typeof useVmActions>;
+
+/** Shows the warnings that the API returned for the user's last change of each of these VMs. */
+const VmRequestWarnings = ({ names }: { readonly names: readonly string[] }) => {
+  const queryClient = useQueryClient();
+  const entries = Object.entries(useQuery(requestWarningsQuery).data ?? {});
+  return entries
+    .filter(([name, warnings]) => names.includes(name) && warnings.length > 0)
+    .map(([name, warnings]) => (
+      <Notice
+        key={name}
+        tone="warning"
+        role="status"
+        title={`Check the settings of ${name}`}
+        actions={
+          <Button size="small" onClick={() => setRequestWarnings(queryClient, name, [])}>
+            Dismiss
+          </Button>
+        }
+      >
+        {warnings.map(({ message }) => (
+          <p key={message} className="wrap-anywhere">
+            {message}
+          </p>
+        ))}
+      </Notice>
+    ));
+};

@@ -7,15 +7,18 @@ import { listPendingChanges, type PendingChange } from '@quorate/core/vms/pendin
 import { findRestartProblem, findUnmetSpec } from '@quorate/core/vms/unmet-spec';
 import { hasProcess, isProcessState } from '@quorate/core/vms/vm';
 import { formatVmSetting } from '@quorate/core/vms/vm-settings';
-import { Clock, LoaderCircle } from 'lucide-react';
+import { Clock, LoaderCircle, Check } from 'lucide-react';
 import { JobFailure, JobNotice } from '../../components/compute-components';
 import { Help } from '../../components/help';
 import { capitalizeSentence, formatBytes } from '../../lib/format';
 import { Notice } from '../../ui/notice';
 import { RestoreNotice } from './backups/restore-notice';
 import { describeUnreachableVm, VM_STATE_DISPLAY } from './describe-vm';
-import { ImportNotice } from './import-notice';
 import { ActionButton, type VmPanelProps } from './vm-values';
+import { describeImportResult, type VmImportState } from '@quorate/core/vms/import-confirmation';
+import { useState } from 'react';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { Button } from '../../ui/button';
 
 const UnmetSpecNotice = ({ vm, actions }: VmPanelProps) => {
   const unmet = findUnmetSpec(vm.status);
@@ -124,6 +127,40 @@ const PendingChangesNotice = ({ vm, actions }: VmPanelProps) => {
       actions={changes.length > 0 && <ActionButton size="small" action={actions.getAction(vm, 'revert')} />}
     >
       <p>{changes.map(describePendingChange).join(', ') || 'A disk, a NIC or a device was changed.'}</p>
+    </Notice>
+  );
+};
+
+/** Explains why an imported VM cannot start yet, and offers to confirm that its source is off. */
+const ImportNotice = ({ vm, imported }: { readonly vm: Vm; readonly imported: VmImportState }) => {
+  const [isConfirming, setIsConfirming] = useState(false);
+  const name = vm.metadata.fullName;
+  if (imported.isSourceOff) return null;
+  return (
+    <Notice tone="warning" title="This imported VM cannot start until you confirm that its source is off">
+      <p className="wrap-anywhere">{describeImportResult(imported)}</p>
+      <p>If the source and this copy run at the same time, they use the same addresses and their data diverges.</p>
+      <div>
+        <Button size="small" icon={Check} onClick={() => setIsConfirming(true)}>
+          Confirm that the source is off
+        </Button>
+      </div>
+      {isConfirming && (
+        <ConfirmDialog
+          title={`Is the source of ${name} off?`}
+          verb="Confirm"
+          variant="primary"
+          icon={Check}
+          rule="developer"
+          request={(api) => api.vms.confirmImport.mutate}
+          input={{ name }}
+          refresh="compute"
+          errorTitle="Failed to confirm the import"
+          onClose={() => setIsConfirming(false)}
+        >
+          <p>Shut down the source VM, and disable its automatic start. After you confirm, you can start this VM.</p>
+        </ConfirmDialog>
+      )}
     </Notice>
   );
 };

@@ -1,11 +1,13 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useReducer } from 'react';
-import { useApi, useServing, useTRPC } from '../api-context';
+import { useApi, useServing, useTRPC, type Trpc } from '../api-context';
 import { type ApiFailure, toApiFailure } from '../api-failure';
-import { clusterStatusQuery } from './cluster-status-query';
-import { type Connection, initialConnection, nextConnection } from './connection';
+import { type Connection, initialConnection, nextConnection, isStreaming } from './connection';
 import { fingerprintStatus } from './status-fingerprint';
+
+/** The polling interval while the live stream is down. */
+const POLL_MS = 5_000;
 
 /** The delay before the first search for another replica. It lets the page show what is wrong with the current one. */
 const SEEK_AFTER_MS = 500;
@@ -119,3 +121,14 @@ const useFailoverOnQuorumLoss = (status: ClusterStatus | undefined): void => {
     };
   }, [hasLostQuorum, seekReady]);
 };
+
+/**
+ * Returns the query options for the cluster status, as seen by the serving replica. The live stream keeps the cached
+ * value current. While the stream is down, the query polls.
+ */
+const clusterStatusQuery = (trpc: Trpc, connection: Connection) =>
+  trpc.cluster.status.queryOptions(undefined, {
+    staleTime: Number.POSITIVE_INFINITY,
+    refetchInterval: isStreaming(connection) ? false : POLL_MS,
+    refetchIntervalInBackground: true,
+  });

@@ -1,4 +1,4 @@
-import type { Task } from '@quorate/core/api/tasks';
+import { type Task, isTaskOpen } from '@quorate/core/api/tasks';
 import { CircleAlert, ListChecks, LoaderCircle } from 'lucide-react';
 import { useId, useRef, useState } from 'react';
 import { LINK_CLASSES } from '../../../components/compute-components';
@@ -7,7 +7,15 @@ import { formatCount } from '../../../lib/format';
 import { useCurrentUser } from '../../../lib/session/session-context';
 import { Button } from '../../../ui/button';
 import { TaskRow } from './task-row';
-import { dismissTasks, useTasks } from './use-tasks';
+import { useTaskList } from '../../../components/tasks/task-queries';
+import { useLive } from '../../../lib/live/live-context';
+import { createTextPreference, usePreference } from '../../../lib/preference';
+import { getFailureKey, isFailed, toJoinTasks } from './task-items';
+
+const MAX_RECENT = 20;
+const MAX_DISMISSED = 300;
+/** The keys of the dismissed failures, one on each line. */
+const dismissedPreference = createTextPreference('quorate.dismissed-tasks');
 
 type Tasks = ReturnType<typeof useTasks>;
 
@@ -130,4 +138,35 @@ const TaskSections = ({ tasks, onNavigate, onDismiss }: TaskSectionsProps) => {
       </p>
     </div>
   );
+};
+
+/** Hides failures in this browser. */
+const dismissTasks = (items: readonly Task[]): void => {
+  const keys = [...dismissedPreference.read().split('\n'), ...items.map(getFailureKey)];
+  dismissedPreference.write(keys.slice(-MAX_DISMISSED).join('\n'));
+};
+
+/**
+ * Sorts the task log into its sections. `isComplete` is false while the list is unknown, and `isPartial` is true if the
+ * server has omitted some tasks.
+ */
+const useTasks = (isOpen: boolean) => {
+  const { status } = useLive();
+  const { data, isError, isLoading } = useTaskList({ succeededJobs: isOpen });
+  const dismissed = usePreference(dismissedPreference).split('\n');
+  // The data from before an error may be wrong.
+  const list = isError ? undefined : data;
+  const tasks = [...(status?.joins ?? []).flatMap(toJoinTasks), ...(list?.items ?? [])];
+  const failed = tasks.filter(
+    (task) => isFailed(task) && (isTaskOpen(task) || !dismissed.includes(getFailureKey(task))),
+  );
+  return {
+    active: tasks.filter((task) => isTaskOpen(task) && !isFailed(task)),
+    failed,
+    recent: tasks.filter((task) => !isTaskOpen(task) && !isFailed(task)).slice(0, MAX_RECENT),
+    hasQuorum: status?.quorum.hasQuorum === true,
+    isLoading,
+    isComplete: list !== undefined,
+    isPartial: list?.isPartial === true,
+  };
 };
