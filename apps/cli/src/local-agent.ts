@@ -5,6 +5,7 @@ import { access } from 'node:fs/promises';
 import { connect } from 'node:net';
 import path from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { succeeds } from '@quorate/core/errors/attempt';
 import { AGENT_SOCKET_PATH } from '@quorate/core/vms/local-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { openWire, type Wire } from '@quorate/kit/wire';
@@ -20,10 +21,7 @@ const findAgentSocket = async ({ options, defaultSockets = DEFAULT_SOCKETS }: Se
   const { socket } = options;
   for (const adminSocket of socket === undefined || defaultSockets.includes(socket) ? defaultSockets : [socket]) {
     const file = path.join(path.dirname(adminSocket), AGENT_SOCKET_PATH);
-    const isAccessible = await access(file, constants.W_OK).then(
-      () => true,
-      () => false,
-    );
+    const isAccessible = await succeeds(access(file, constants.W_OK));
     if (isAccessible) return file;
   }
   return null;

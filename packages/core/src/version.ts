@@ -1,4 +1,2 @@
 /** The Quorate version. The daemon, the CLI and the dashboard share it, because they are built from one source tree. */
 export const QUORATE_VERSION = '0.6.0';
-/** The oldest etcd version that Quorate supports. */
-export const ETCD_MIN_VERSION = '3.5.0';

@@ -1,5 +1,6 @@
 import { access, constants } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
+import { succeeds } from '@quorate/core/errors/attempt';
 
 export type ChildCommand = { readonly file: string; readonly args: readonly string[] };
 
@@ -26,10 +27,7 @@ const wrapCommand = (file: string | null, args: readonly string[], command: Chil
 const findExecutable = async (name: string, path: string): Promise<string | null> => {
   for (const directory of path.split(delimiter)) {
     const file = join(directory, name);
-    const found = await access(file, constants.X_OK).then(
-      () => true,
-      () => false,
-    );
+    const found = await succeeds(access(file, constants.X_OK));
     if (found) return file;
   }
   return null;

@@ -289,7 +289,7 @@ const fnv1a = (bytes: Uint8Array): bigint => {
   return hash;
 };
 
-const corruptFileError = (file: string, reason: string, cause?: unknown): AppError =>
+export const corruptFileError = (file: string, reason: string, cause?: unknown): AppError =>
   new AppError('DATA_DIR_CORRUPT', {
     message: `${file} is corrupt: ${reason}`,
     ...(cause === undefined ? {} : { cause }),

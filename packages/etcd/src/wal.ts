@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { ignoreMissing } from '@quorate/kit/atomic-file';
 import { freeBuffer } from '@quorate/kit/blocks';
+import { corruptFileError } from './database-file';
 import {
   encodeWalRecord,
   readVarintFields,
@@ -184,10 +185,3 @@ const applyRecord = (summary: MutableSummary, type: number, numbers: Numbers): v
   if (type === WAL_RECORD.snapshot && number(1) > summary.lastIndex)
     Object.assign(summary, { lastIndex: number(1), lastTerm: number(2) });
 };
-
-const corruptFileError = (file: string, reason: string, cause?: unknown): AppError =>
-  new AppError('DATA_DIR_CORRUPT', {
-    message: `${file} is corrupt: ${reason}`,
-    ...(cause === undefined ? {} : { cause }),
-    data: { file },
-  });

@@ -3,6 +3,7 @@
 import { access, constants } from 'node:fs/promises';
 import { delimiter, dirname, isAbsolute, join, resolve } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { succeeds } from '@quorate/core/errors/attempt';
 
 /**
  * Returns the absolute path of the etcd binary. `name` is either a path, or a command name that is looked up in
@@ -45,10 +46,7 @@ const listPathCandidates = (name: string, searchPath: string): string[] =>
 
 const firstExecutable = async (candidates: readonly string[]): Promise<string | null> => {
   for (const candidate of candidates) {
-    const isExecutable = await access(candidate, constants.X_OK).then(
-      () => true,
-      () => false,
-    );
+    const isExecutable = await succeeds(access(candidate, constants.X_OK));
     if (isExecutable) return candidate;
   }
   return null;

@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 import { access, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { succeeds } from '@quorate/core/errors/attempt';
 import * as z from 'zod';
 
 /**
@@ -35,10 +36,7 @@ export const readHostFingerprint = async (root = '/'): Promise<HostFingerprint |
   const macHashes: string[] = [];
   for (const name of await readdir(netDir).catch(() => [])) {
     // Virtual interfaces have no `device`. Only permanent addresses (type 0) are used, because generated ones change.
-    const hasDevice = await access(join(netDir, name, 'device')).then(
-      () => true,
-      () => false,
-    );
+    const hasDevice = await succeeds(access(join(netDir, name, 'device')));
     const address = await readTrimmed(join(netDir, name, 'address'));
     if (hasDevice && address !== null && (await readTrimmed(join(netDir, name, 'addr_assign_type'))) === '0')
       macHashes.push(digest(address));
@@ -60,14 +58,7 @@ export const isDifferentHost = (previous: HostFingerprint, current: HostFingerpr
 };
 
 const isContainer = async (root: string): Promise<boolean> => {
-  for (const marker of CONTAINER_MARKERS)
-    if (
-      await access(join(root, marker)).then(
-        () => true,
-        () => false,
-      )
-    )
-      return true;
+  for (const marker of CONTAINER_MARKERS) if (await succeeds(access(join(root, marker)))) return true;
   // Look for an overlay root file system: "… / / rw,relatime … - overlay overlay …".
   const mounts = (await readTrimmed(join(root, 'proc/self/mountinfo'))) ?? '';
   return mounts.split('\n').some((line) => line.split(' ')[4] === '/' && / - overlay /.test(line));

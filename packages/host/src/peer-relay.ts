@@ -8,6 +8,7 @@
 import { createServer, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { type Endpoint, parseEndpointUrl } from './addresses';
 
 export type PeerRelay = {
@@ -19,13 +20,8 @@ export type PeerRelay = {
 const CONNECT_TIMEOUT_MS = 5_000;
 
 /** Returns the endpoint that a CONNECT request names, or null if the request is malformed. */
-const parseConnectTarget = (request: IncomingMessage): Endpoint | null => {
-  try {
-    return parseEndpointUrl(`https://${request.url ?? ''}`);
-  } catch {
-    return null;
-  }
-};
+const parseConnectTarget = (request: IncomingMessage): Endpoint | null =>
+  tryOrNull(() => parseEndpointUrl(`https://${request.url ?? ''}`));
 
 /**
  * Starts the proxy on a free loopback port.

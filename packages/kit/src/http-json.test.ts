@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { postJson, requestJson } from './http-json';
+import { requestJson } from './http-json';
 
 const HOST = '127.0.22.3';
 const closers: (() => unknown)[] = [];
@@ -46,7 +46,9 @@ const unreachable = (data: object) =>
 describe('requestJson', () => {
   it('sends JSON and headers, and returns the status and the parsed body', async () => {
     const url = await serve(echo);
-    expect(await postJson({ url: `${url}/a?b=1`, body: { ü: 1 }, headers: { 'x-extra': 'yes' } })).toMatchObject({
+    expect(
+      await requestJson({ method: 'POST', url: `${url}/a?b=1`, body: { ü: 1 }, headers: { 'x-extra': 'yes' } }),
+    ).toMatchObject({
       status: 207,
       json: { method: 'POST', path: '/a?b=1', type: 'application/json', extra: 'yes', body: '{"ü":1}' },
     });
@@ -57,10 +59,10 @@ describe('requestJson', () => {
     const dir = await mkdtemp(join(tmpdir(), 'quorate-sock-'));
     closers.push(() => rm(dir, { recursive: true, force: true }));
     const socketPath = await serve(echo, join(dir, 's'));
-    expect(await postJson({ url: 'http://local/x', socketPath, body: [] })).toMatchObject({
+    expect(await requestJson({ method: 'POST', url: 'http://local/x', socketPath, body: [] })).toMatchObject({
       json: { path: '/x', body: '[]' },
     });
-    await expect(postJson({ url: 'http://local/x', socketPath: join(dir, 'none') })).rejects.toEqual(
+    await expect(requestJson({ method: 'POST', url: 'http://local/x', socketPath: join(dir, 'none') })).rejects.toEqual(
       unreachable({ reason: 'no-socket', sent: false, url: join(dir, 'none') }),
     );
   });
@@ -84,38 +86,48 @@ describe('requestJson', () => {
 
   it('distinguishes a refused connection from a timeout, and reports whether the request was sent', async () => {
     const url = await serve(() => undefined);
-    await expect(postJson({ url, timeoutMs: 50, body: {} })).rejects.toEqual(
+    await expect(requestJson({ method: 'POST', url, timeoutMs: 50, body: {} })).rejects.toEqual(
       unreachable({ reason: 'timeout', sent: true, url }),
     );
     for (const close of closers.splice(0)) await close();
-    await expect(postJson({ url, body: {} })).rejects.toEqual(unreachable({ reason: 'refused', sent: false }));
+    await expect(requestJson({ method: 'POST', url, body: {} })).rejects.toEqual(
+      unreachable({ reason: 'refused', sent: false }),
+    );
   });
 
   it('applies the timeout to the entire response, including the body', async () => {
     const url = await serve((_, response) => {
       response.write('{');
     });
-    await expect(postJson({ url, timeoutMs: 50 })).rejects.toEqual(unreachable({ reason: 'timeout', sent: true }));
+    await expect(requestJson({ method: 'POST', url, timeoutMs: 50 })).rejects.toEqual(
+      unreachable({ reason: 'timeout', sent: true }),
+    );
   });
 
   it('rejects responses that are too large, truncated or not JSON', async () => {
     await expect(
-      postJson({ url: await serve((_, response) => response.end('x'.repeat(2_000))), maxBytes: 1_000 }),
+      requestJson({
+        method: 'POST',
+        url: await serve((_, response) => response.end('x'.repeat(2_000))),
+        maxBytes: 1_000,
+      }),
     ).rejects.toEqual(unreachable({ reason: 'too-large' }));
     const truncatingUrl = await serve((_, response) => {
       response.writeHead(200, { 'content-length': '100' });
       response.write('{', () => response.destroy());
     });
-    await expect(postJson({ url: truncatingUrl })).rejects.toEqual(unreachable({ reason: 'reset', sent: true }));
-    await expect(postJson({ url: await serve((_, response) => response.end('<html>')) })).rejects.toEqual(
-      unreachable({ reason: 'not-json' }),
+    await expect(requestJson({ method: 'POST', url: truncatingUrl })).rejects.toEqual(
+      unreachable({ reason: 'reset', sent: true }),
     );
+    await expect(
+      requestJson({ method: 'POST', url: await serve((_, response) => response.end('<html>')) }),
+    ).rejects.toEqual(unreachable({ reason: 'not-json' }));
   });
 
   it('rejects with the abort reason when canceled', async () => {
     const url = await serve(() => undefined);
     const stop = new AbortController();
-    const pending = postJson({ url, signal: stop.signal });
+    const pending = requestJson({ method: 'POST', url, signal: stop.signal });
     setImmediate(() => stop.abort(new Error('stopping')));
     await expect(pending).rejects.toThrow('stopping');
   });

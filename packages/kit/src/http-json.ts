@@ -82,10 +82,6 @@ export const requestJson = async (request: JsonRequest): Promise<JsonResponse> =
   }
 };
 
-/** Calls `requestJson` with the method POST. */
-export const postJson = (request: Omit<JsonRequest, 'method'>): Promise<JsonResponse> =>
-  requestJson({ ...request, method: 'POST' });
-
 const sendAndRead = async (
   request: JsonRequest,
   deadline: AbortSignal,

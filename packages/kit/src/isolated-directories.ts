@@ -7,6 +7,7 @@
  */
 import { readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { systemClock } from './clock';
 import { FileHelper, type FileHelperOptions, HANG_TIMEOUT_SECONDS } from './file-helper';
 import { abandonDuringOutage } from './outage';
@@ -94,17 +95,9 @@ const findDirectory = (path: string): Directory | undefined => {
   return innermost ?? children.find(({ helper }) => !helper.isHung) ?? children[0];
 };
 
-const orNull = (read: () => string): string | null => {
-  try {
-    return read();
-  } catch {
-    return null;
-  }
-};
-
 /** Reads the mount table (proc_pid_mountinfo(5)). Only paths on the system's disks are accessed. */
 const readLayout = ({ path: dir, dataDir }: Directory) => {
-  const mounts = (orNull(() => readFileSync('/proc/self/mountinfo', 'utf8')) ?? '')
+  const mounts = (tryOrNull(() => readFileSync('/proc/self/mountinfo', 'utf8')) ?? '')
     .split('\n')
     .filter(Boolean)
     .map((line) => {
@@ -114,14 +107,15 @@ const readLayout = ({ path: dir, dataDir }: Directory) => {
     })
     .sort((a, b) => a.path.length - b.path.length);
   const findMount = (path: string) => mounts.findLast((mount) => contains(mount.path, path));
-  const systemDevices = ['/', orNull(() => realpathSync(dataDir)) ?? dataDir].map((path) => findMount(path)?.device);
+  const systemDevices = ['/', tryOrNull(() => realpathSync(dataDir)) ?? dataDir].map((path) => findMount(path)?.device);
   const isSystemPath = (path: string): boolean => systemDevices.includes(findMount(path)?.device);
   const followLinks = (path: string, depth = 0): string => {
     const names = path.split('/');
     let parent = '/';
     for (const [index, name] of names.entries()) {
       const current = join(parent, name);
-      const target = depth < MAX_SYMBOLIC_LINKS && isSystemPath(current) ? orNull(() => readlinkSync(current)) : null;
+      const target =
+        depth < MAX_SYMBOLIC_LINKS && isSystemPath(current) ? tryOrNull(() => readlinkSync(current)) : null;
       if (target !== null) return followLinks(resolve(parent, target, ...names.slice(index + 1)), depth + 1);
       parent = current;
     }

@@ -1,5 +1,5 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { createFeed } from './feed';
 import { type LoopOptions, runLoop } from './loop';
 import { createFakeClock } from './testing/fake-clock';
@@ -11,6 +11,7 @@ const start = (options: Partial<LoopOptions> & Pick<LoopOptions, 'run'>) => {
   const createLogMethod = (level: string) => (first: unknown, message?: string) => {
     lines.push({ level, fields: typeof first === 'object' ? { ...first } : {}, message: message ?? String(first) });
   };
+  const run = vi.fn(options.run);
   const loop = runLoop({
     name: 'test',
     everyMs: 10_000,
@@ -20,20 +21,21 @@ const start = (options: Partial<LoopOptions> & Pick<LoopOptions, 'run'>) => {
     clock,
     logger: { warn: createLogMethod('warn'), info: createLogMethod('info') },
     ...options,
+    run,
   });
-  return { clock, stop, lines, loop };
+  return { clock, stop, lines, loop, countIterations: () => run.mock.calls.length };
 };
 
 describe('runLoop', () => {
   it('waits for the Retry-After delay, even if it is woken', async () => {
     const run = () => Promise.reject(new AppError('HOST_REFUSED', { message: 'busy', data: { retryAfterMs: 90_000 } }));
-    const { clock, loop, stop } = start({ run });
+    const { clock, loop, stop, countIterations } = start({ run });
     await clock.settle();
     loop.wake();
     await clock.advance(89_999);
-    expect(loop.status().iteration).toBe(1);
+    expect(countIterations()).toBe(1);
     await clock.advance(1);
-    expect(loop.status().iteration).toBe(2);
+    expect(countIterations()).toBe(2);
     stop.abort();
     await loop.done;
   });
@@ -49,10 +51,8 @@ describe('runLoop', () => {
     expect(iterations).toBe(2);
     await clock.advance(30_000);
     expect(iterations).toBe(5);
-    expect(loop.status()).toMatchObject({ state: 'waiting', reason: 'tick', iteration: 5, lastResult: 'ok' });
     stop.abort();
     await loop.done;
-    expect(loop.status().state).toBe('stopped');
   });
 
   it('aligns whole-second ticks across loops, regardless of start time and iteration duration', async () => {
@@ -84,8 +84,8 @@ describe('runLoop', () => {
   it('pauses until a change, a wake-up or the longest pause, and never runs faster than its ticks', async () => {
     const changes = createFeed(0);
     const pause = { until: changes, maxMs: 60_000 };
-    const { clock, loop, stop } = start({ everyMs: 5_000, pause, run: () => undefined });
-    const iterationsAfter = (ms: number) => clock.advance(ms).then(() => loop.status().iteration);
+    const { clock, loop, stop, countIterations } = start({ everyMs: 5_000, pause, run: () => undefined });
+    const iterationsAfter = (ms: number) => clock.advance(ms).then(() => countIterations());
     expect(await iterationsAfter(59_999)).toBe(1);
     expect(await iterationsAfter(1)).toBe(2);
     await clock.advance(10_000);
@@ -103,21 +103,25 @@ describe('runLoop', () => {
 
   it('does not pause after an iteration during which its input changed', async () => {
     const changes = createFeed(0);
-    const { clock, loop, stop } = start({ everyMs: 5_000, pause: { until: changes }, run: () => changes.set(1) });
+    const { clock, stop, countIterations } = start({
+      everyMs: 5_000,
+      pause: { until: changes },
+      run: () => changes.set(1),
+    });
     await clock.advance(20_000);
-    expect(loop.status().iteration).toBe(2);
+    expect(countIterations()).toBe(2);
     stop.abort();
   });
 
   it('keeps ticking while work is in progress, and once more afterwards', async () => {
     let isBusy = true;
     const pause = { until: createFeed(0), unless: () => isBusy };
-    const { clock, loop, stop } = start({ everyMs: 5_000, pause, run: () => undefined });
+    const { clock, stop, countIterations } = start({ everyMs: 5_000, pause, run: () => undefined });
     await clock.advance(12_000);
-    expect(loop.status().iteration).toBe(3);
+    expect(countIterations()).toBe(3);
     isBusy = false;
     await clock.advance(60_000);
-    expect(loop.status().iteration).toBe(4);
+    expect(countIterations()).toBe(4);
     stop.abort();
   });
 
@@ -128,7 +132,6 @@ describe('runLoop', () => {
     loop.wake();
     await clock.settle();
     expect(iterations).toBe(2);
-    expect(loop.status().reason).toBe('wake');
     stop.abort();
     await loop.done;
   });
@@ -179,12 +182,6 @@ describe('runLoop', () => {
       },
     });
     await clock.settle();
-    expect(loop.status()).toMatchObject({
-      state: 'backing-off',
-      lastResult: 'failed',
-      lastError: 'disk is gone',
-      consecutive: 1,
-    });
     await clock.advance(1_000);
     expect(iterations).toBe(2);
     await clock.advance(2_000);
@@ -195,7 +192,6 @@ describe('runLoop', () => {
     isFailing = false;
     await clock.advance(30_000);
     expect(lines.at(-1)).toMatchObject({ level: 'info', message: 'background task recovered' });
-    expect(loop.status()).toMatchObject({ lastResult: 'ok', consecutive: 0, lastError: null });
     stop.abort();
     await loop.done;
   });
@@ -238,6 +234,5 @@ describe('runLoop', () => {
     stop.abort(new Error('stopping'));
     await loop.done;
     expect(lines).toEqual([]);
-    expect(loop.status().state).toBe('stopped');
   });
 });

@@ -1,7 +1,6 @@
 // The standard way to run a periodic background task, such as a reconciler. `runLoop` provides scheduling, wake-ups,
-// retries with backoff, failure logging and status reporting.
+// retries with backoff and failure logging.
 
-import { errorChain } from '@quorate/core/errors/app-error';
 import { type Alarm, createAlarm } from './alarm';
 import { delayUntilAlignedTick } from './aligned-tick';
 import { type Backoff, createBackoff } from './backoff';
@@ -10,24 +9,6 @@ import { createFailureLog } from './failure-log';
 import type { Feed } from './feed';
 import type { Logger } from './logger';
 import { getRetryAfterMs } from './retry-after';
-
-/** The current state of a loop, for diagnostics and tests. */
-export type LoopStatus = {
-  readonly name: string;
-  readonly state: 'running' | 'waiting' | 'backing-off' | 'stopped';
-  /** What triggered the current or most recent iteration. */
-  readonly reason: 'start' | 'tick' | 'wake' | 'retry';
-  /** The number of iterations started so far. */
-  readonly iteration: number;
-  readonly lastResult: 'ok' | 'failed' | null;
-  readonly lastError: string | null;
-  /** The number of consecutive failed iterations. */
-  readonly consecutive: number;
-  /** The duration of the last finished iteration, or null if none has finished. */
-  readonly durationMs: number | null;
-  /** The time at which the last iteration finished, in Unix milliseconds, or null if none has finished. */
-  readonly finishedAtMs: number | null;
-};
 
 /** A feed whose value changes whenever something that a loop reads may have changed. */
 export type Changes = Pick<Feed<unknown>, 'get' | 'watch'>;
@@ -71,7 +52,6 @@ export type LoopOptions = {
 export type Loop = {
   /** Requests an iteration soon. Any number of calls during an iteration cause exactly one more iteration. */
   readonly wake: () => void;
-  readonly status: () => LoopStatus;
   /** Resolves when the signal has aborted and the last iteration has finished. Never rejects. */
   readonly done: Promise<void>;
 };
@@ -96,66 +76,38 @@ export const runLoop = (options: LoopOptions): Loop => {
   const alarm = createAlarm(signal, clock);
   const pause = createPause(options.pause, { alarm, clock, signal });
   const failures = createFailureLog(options.logger, name, clock);
-  let status: LoopStatus = {
-    name,
-    state: 'running',
-    reason: 'start',
-    iteration: 0,
-    lastResult: null,
-    lastError: null,
-    consecutive: 0,
-    durationMs: null,
-    finishedAtMs: null,
-  };
-  const updateStatus = (changes: Partial<LoopStatus>): void => {
-    status = { ...status, ...changes };
-  };
-
+  let consecutiveFailures = 0;
   let retryAfterMs = 0;
 
   const runIteration = async (): Promise<void> => {
-    const startedAt = clock.monotonic();
     pause.beginIteration();
-    updateStatus({ state: 'running', iteration: status.iteration + 1 });
     alarm.clear();
     try {
       await options.run(signal);
-      failures.succeeded(status.consecutive);
+      failures.succeeded(consecutiveFailures);
       backoff.reset();
-      updateStatus({ lastResult: 'ok', lastError: null, consecutive: 0 });
+      consecutiveFailures = 0;
     } catch (error) {
       // An error after the abort is a consequence of the cancellation, not a failure.
       if (signal.aborted) return;
-      updateStatus({
-        lastResult: 'failed',
-        lastError: errorChain(error).join(': '),
-        consecutive: status.consecutive + 1,
-      });
-      failures.failed(error, status.consecutive);
+      consecutiveFailures += 1;
+      failures.failed(error, consecutiveFailures);
       retryAfterMs = getRetryAfterMs(error);
-    } finally {
-      updateStatus({ durationMs: clock.monotonic() - startedAt, finishedAtMs: clock.now() });
     }
   };
 
-  const waitForNextIteration = async (): Promise<LoopStatus['reason']> => {
-    if (status.lastResult === 'ok') {
-      updateStatus({ state: 'waiting' });
-      const isWoken = await alarm.sleep(delayUntilNextTick(everyMs(), clock.monotonic(), options));
-      return isWoken ? 'wake' : pause.wait();
-    }
-    updateStatus({ state: 'backing-off' });
-    await backOff({ alarm, backoff, baseMs: retry.baseMs, retryAfterMs, clock, signal });
-    return 'retry';
+  const waitForNextIteration = async (): Promise<void> => {
+    if (consecutiveFailures > 0) return backOff({ alarm, backoff, baseMs: retry.baseMs, retryAfterMs, clock, signal });
+    const isWoken = await alarm.sleep(delayUntilNextTick(everyMs(), clock.monotonic(), options));
+    if (!isWoken) return pause.wait();
   };
 
   const main = async (): Promise<void> => {
     while (!signal.aborted) {
       await runIteration();
       if (signal.aborted) break;
-      updateStatus({ reason: await waitForNextIteration() });
+      await waitForNextIteration();
     }
-    updateStatus({ state: 'stopped' });
   };
 
   // The sources are not awaited, so that one that ignores the signal cannot delay shutdown. `wakeOnItems` never
@@ -164,7 +116,7 @@ export const runLoop = (options: LoopOptions): Loop => {
   // Let `runLoop` return first, so that `run` can use the loop's handle. Unlike an `await`, this callback also keeps the
   // loop's CPU time from being attributed to a request that happens to start the loop.
   const done = new Promise<void>((resolve) => queueMicrotask(() => resolve(main())));
-  return Object.freeze({ wake: alarm.ring, status: () => status, done });
+  return Object.freeze({ wake: alarm.ring, done });
 };
 
 const createPause = (
@@ -184,13 +136,12 @@ const createPause = (
       before = until === undefined || unless?.() ? null : { value: until.get(), atMs: clock.monotonic() };
     },
     /** Call this when a tick is due. Resolves when the loop must run. */
-    wait: async (): Promise<'tick' | 'wake'> => {
-      if (before === null || isChanged() || unless?.()) return 'tick';
+    wait: async (): Promise<void> => {
+      if (before === null || isChanged() || unless?.()) return;
       const remainingMs = before.atMs + maxMs - clock.monotonic();
       isPaused = true;
-      const isWoken = remainingMs > 0 && (await alarm.sleep(remainingMs));
+      if (remainingMs > 0) await alarm.sleep(remainingMs);
       isPaused = false;
-      return isWoken ? 'wake' : 'tick';
     },
   };
 };

@@ -19,13 +19,10 @@ export type CaFiles = { readonly certFile: string; readonly keyFile: string };
  *
  * @throws AppError `CERT_INVALID` if the existing files are unusable.
  */
-export const loadOrCreateClusterCa = async (
-  files: CaFiles,
-  deps: { readonly now: () => number } = { now: Date.now },
-): Promise<ClusterCa> => {
+export const loadOrCreateClusterCa = async (files: CaFiles): Promise<ClusterCa> => {
   const existing = await readClusterCa(files);
   if (existing !== null) return existing;
-  const ca = await createClusterCa(deps);
+  const ca = await createClusterCa({ now: Date.now });
   if (ca.keyPem !== null) await writePrivateFile(pendingFile(files), ca.keyPem);
   await writePrivateFile(files.certFile, ca.certPem);
   await adoptPendingKey(files);

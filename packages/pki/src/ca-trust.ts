@@ -7,6 +7,7 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { dirname, join } from 'node:path';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { parseClusterCa } from './ca';
 import type { CaFiles } from './ca-files';
@@ -91,10 +92,5 @@ export const identifyPeerWithTrustBundle = (
   return null;
 };
 
-const tryParseCa = (certPem: string): ClusterCa | null => {
-  try {
-    return parseClusterCa({ certPem: new X509Certificate(certPem).toString(), keyPem: null });
-  } catch {
-    return null;
-  }
-};
+const tryParseCa = (certPem: string): ClusterCa | null =>
+  tryOrNull(() => parseClusterCa({ certPem: new X509Certificate(certPem).toString(), keyPem: null }));

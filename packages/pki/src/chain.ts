@@ -2,6 +2,7 @@
 
 import { createHash, createPublicKey, X509Certificate } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { memoizeLast } from '@quorate/kit/memoize';
 import { getCertificateClusterId, isRootCa, parseOrganizationalUnit, parseSubject } from './names';
 import type { PeerIdentity } from './types';
@@ -98,9 +99,5 @@ const hashPublicKey = (key: ReturnType<typeof createPublicKey>): string =>
 
 const toCertificate = (certificate: X509Certificate | Uint8Array): X509Certificate | null => {
   if (certificate instanceof X509Certificate) return certificate;
-  try {
-    return new X509Certificate(certificate);
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => new X509Certificate(certificate));
 };

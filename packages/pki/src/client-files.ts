@@ -6,6 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { readFileIfExists, writeFileAtomic, writeFilesAtomic } from '@quorate/kit/atomic-file';
 import { matchesPrivateKey } from './ca';
 import { buildCertificate, type CertificateSpec, canonicalHost } from './certificate-builder';
@@ -113,9 +114,5 @@ const isValidSet = async (files: ClientPkiFiles, hosts: readonly string[], nowMs
 
 const readCertificate = async (file: string): Promise<X509Certificate | null> => {
   const pem = await readFileIfExists(file);
-  try {
-    return pem === null ? null : new X509Certificate(pem);
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => (pem === null ? null : new X509Certificate(pem)));
 };

@@ -3,6 +3,7 @@
 import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import type { Certificate } from '@quorate/core/api/certificates';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { splitPemCertificates } from './chain';
 import { fingerprintOfDer } from './fingerprint';
@@ -66,10 +67,5 @@ export const describeCertificate = (
 /** Node.js reports an empty subject as undefined. */
 const extractCommonName = (name = ''): string => /(?:^|\n)CN=(.*)/.exec(name)?.[1] ?? name.replaceAll('\n', ', ');
 
-const toCertificate = (pem: string | null): X509Certificate | null => {
-  try {
-    return pem === null ? null : new X509Certificate(pem);
-  } catch {
-    return null;
-  }
-};
+const toCertificate = (pem: string | null): X509Certificate | null =>
+  tryOrNull(() => (pem === null ? null : new X509Certificate(pem)));

@@ -14,6 +14,7 @@ import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { renewsAtMs } from '@quorate/core/cluster/certificate-lifetime';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { matchesPrivateKey } from './ca';
 import { canonicalHost } from './certificate-builder';
@@ -149,13 +150,8 @@ const coversHost = (certificate: X509Certificate, host: string): boolean => {
   );
 };
 
-const toCertificate = (pem: string | null): X509Certificate | null => {
-  try {
-    return pem === null ? null : new X509Certificate(pem);
-  } catch {
-    return null;
-  }
-};
+const toCertificate = (pem: string | null): X509Certificate | null =>
+  tryOrNull(() => (pem === null ? null : new X509Certificate(pem)));
 
 /** Returns the existing key if it can be used for the new certificate, or null if a new key is needed. */
 const reusableKey = (keyPem: string | null): KeyPair | null =>

@@ -5,7 +5,7 @@ import http from 'node:http';
 import https from 'node:https';
 import net from 'node:net';
 import tls from 'node:tls';
-import { postJson } from '@quorate/kit/http-json';
+import { requestJson } from '@quorate/kit/http-json';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createClusterCa } from './ca';
 import { createLeaf, type LeafRequest } from './leaf';
@@ -197,7 +197,7 @@ describe('pinnedTlsOptions', () => {
 
   it('accepts a replica at an address that is not in its certificate', async () => {
     const url = await serveJson(await createTestLeaf(ca, 'server', { hosts: ['elsewhere.example.org'] }));
-    expect(await postJson({ url, body: {}, tls: pinnedTlsOptions(ca.certPem) })).toMatchObject({
+    expect(await requestJson({ method: 'POST', url, body: {}, tls: pinnedTlsOptions(ca.certPem) })).toMatchObject({
       status: 200,
       json: { ok: true },
     });
@@ -205,7 +205,7 @@ describe('pinnedTlsOptions', () => {
 
   it('rejects other certificate kinds of the same CA before sending data', async () => {
     const url = await serveJson(await createTestLeaf(ca, 'peer'));
-    await expect(postJson({ url, body: {}, tls: pinnedTlsOptions(ca.certPem) })).rejects.toEqual(
+    await expect(requestJson({ method: 'POST', url, body: {}, tls: pinnedTlsOptions(ca.certPem) })).rejects.toEqual(
       appError('JOIN_FINGERPRINT_MISMATCH'),
     );
   });
@@ -213,12 +213,17 @@ describe('pinnedTlsOptions', () => {
   it('rejects certificates of another CA and expired certificates', async () => {
     const tlsFailure = appError('DAEMON_UNREACHABLE', { reason: 'tls', sent: false });
     await expect(
-      postJson({ url: await serveJson(await createTestLeaf(other)), body: {}, tls: pinnedTlsOptions(ca.certPem) }),
+      requestJson({
+        method: 'POST',
+        url: await serveJson(await createTestLeaf(other)),
+        body: {},
+        tls: pinnedTlsOptions(ca.certPem),
+      }),
     ).rejects.toEqual(tlsFailure);
     const expired = await createTestLeaf(ca, 'server', { nowMs: Date.now() - 7_200_000, validForMs: 3_600_000 });
     expect(Date.parse(new X509Certificate(expired.certPem).validTo)).toBeLessThan(Date.now());
     await expect(
-      postJson({ url: await serveJson(expired), body: {}, tls: pinnedTlsOptions(ca.certPem) }),
+      requestJson({ method: 'POST', url: await serveJson(expired), body: {}, tls: pinnedTlsOptions(ca.certPem) }),
     ).rejects.toEqual(tlsFailure);
   });
 });

@@ -3,6 +3,7 @@
  * was interrupted at any point.
  */
 
+import { succeeds } from '@quorate/core/errors/attempt';
 import type { DiskLimits, VmSpec, Volume } from '@quorate/core/vms/vm';
 import type { SlottedDisk } from '@quorate/core/vms/vm-disks';
 import type { SomeVmSettings } from '@quorate/core/vms/vm-settings';
@@ -80,10 +81,7 @@ export const plugDisk = async (
 
 /** Asks the guest to release a disk. Returns false if QEMU refuses, such as while an earlier request is open. */
 export const requestDiskRemoval = (qmp: Qmp, slot: number): Promise<boolean> =>
-  qmp.run('device_del', { id: diskDeviceId(slot) }).then(
-    () => true,
-    () => false,
-  );
+  succeeds(qmp.run('device_del', { id: diskDeviceId(slot) }));
 
 /** Sets the limits of the disk in a slot. QEMU does not migrate them, so every new process needs this call. */
 export const setDiskLimits = async (qmp: Qmp, slot: number, { bytesPerSecond = 0, iops = 0 }: DiskLimits = {}) => {

@@ -2,6 +2,7 @@
 import { access, constants, mkdir, open, rm, writeFile } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { succeeds } from '@quorate/core/errors/attempt';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
 import { TINY_GREETING, tinyGuestImage } from './tiny-guest';
@@ -42,11 +43,7 @@ export const probeQemu = async (searchPath: string, signal: AbortSignal): Promis
   return { system, img, version, accel: 'tcg' };
 };
 
-const canAccess = (path: string, mode: number): Promise<boolean> =>
-  access(path, mode).then(
-    () => true,
-    () => false,
-  );
+const canAccess = (path: string, mode: number): Promise<boolean> => succeeds(access(path, mode));
 
 /** Returns the path of a program in the absolute directories of `searchPath`, or null. */
 export const findExecutable = async (name: string, searchPath: string): Promise<string | null> => {

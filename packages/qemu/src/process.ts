@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { createLatch } from '@quorate/kit/abort';
+import { readKernelFile } from '@quorate/kit/kernel-file';
 import { isProcessAlive, readProcessStartTime } from '@quorate/kit/process-info';
 import { FILES } from './arguments';
 import type { Launcher, LaunchOptions } from './launcher';
@@ -14,14 +15,6 @@ export type QemuProcess = { readonly pid: number; readonly startTime: string };
 
 /** Returns the path of the PID file, which also identifies the VM's QEMU by its command line. */
 const pidFilePath = (dir: string): string => join(dir, FILES.pid);
-
-const readOrEmpty = (path: string): string => {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
-};
 
 const EXITED_CODES = ['ENOENT', 'ESRCH'];
 /** A /proc that is mounted with `hidepid` denies access to the processes of other users. */
@@ -75,7 +68,7 @@ export const launchQemu = async (launcher: Launcher, launch: LaunchOptions): Pro
  */
 export const findQemu = async (dir: string): Promise<QemuProcess | null> => {
   const argument = `\0-pidfile\0${pidFilePath(dir)}\0`;
-  const recordedPid = readOrEmpty(pidFilePath(dir)).trim();
+  const recordedPid = readKernelFile(pidFilePath(dir)).trim();
   const isRecorded = /^\d+$/.test(recordedPid) && readProcessFile(recordedPid, 'cmdline').includes(argument);
   const pid = isRecorded ? Number(recordedPid) : findProcessByArgument(argument);
   return pid === undefined ? null : identify(pid);
@@ -85,7 +78,7 @@ export const findQemu = async (dir: string): Promise<QemuProcess | null> => {
  * Reads the guest memory size in bytes from the process's command line. Returns undefined if the process has exited.
  */
 export const readGuestMemoryBytes = ({ pid }: QemuProcess): number | undefined => {
-  const bytes = /\0-m\0(\d+)B\0/.exec(readOrEmpty(`/proc/${pid}/cmdline`))?.[1];
+  const bytes = /\0-m\0(\d+)B\0/.exec(readKernelFile(`/proc/${pid}/cmdline`))?.[1];
   return bytes === undefined ? undefined : Number(bytes);
 };
 
@@ -143,7 +136,7 @@ const THREAD_EXIT_TIMEOUT_MS = 2_000;
 
 /** The main thread can exit first. The other threads then still hold the locks of the disks. */
 const hasExitingThreads = ({ pid }: QemuProcess): boolean => {
-  const status = readOrEmpty(`/proc/${pid}/status`);
+  const status = readKernelFile(`/proc/${pid}/status`);
   return /^State:\s*Z/m.test(status) && !/^Threads:\s*[01]$/m.test(status);
 };
 
@@ -160,8 +153,8 @@ export const waitForProcessExit = async (qemu: QemuProcess, timeoutMs: number): 
 export const readProcessUsage = ({
   pid,
 }: QemuProcess): { readonly cpuSeconds: number; readonly memoryBytes: number } | null => {
-  const stat = readOrEmpty(`/proc/${pid}/stat`);
-  const kib = /^VmRSS:\s*(\d+)/m.exec(readOrEmpty(`/proc/${pid}/status`))?.[1];
+  const stat = readKernelFile(`/proc/${pid}/stat`);
+  const kib = /^VmRSS:\s*(\d+)/m.exec(readKernelFile(`/proc/${pid}/status`))?.[1];
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   // Linux reports utime and stime in hundredths of a second.
   return kib === undefined || stat === ''

@@ -1,6 +1,7 @@
 /** A client for the QEMU Machine Protocol (QMP), which exchanges one JSON message per line. */
 import type { Socket } from 'node:net';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { raceAbort } from '@quorate/kit/abort';
 import * as z from 'zod';
 
@@ -158,10 +159,4 @@ const readMessages = (socket: Socket, onMessage: (message: Message) => void): vo
   });
 };
 
-const parse = (line: string): Message | null => {
-  try {
-    return MessageSchema.parse(JSON.parse(line));
-  } catch {
-    return null;
-  }
-};
+const parse = (line: string): Message | null => tryOrNull(() => MessageSchema.parse(JSON.parse(line)));

@@ -4,6 +4,7 @@ import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { SEED_BYTES } from '@quorate/core/vms/seed-calls';
 import type { Volume } from '@quorate/core/vms/vm';
 import { exec } from '@quorate/kit/exec';
@@ -60,11 +61,7 @@ export const readSeed = async (
   const image = await (format === 'raw' && !requiresQemu ? read(path) : inTemporaryDirectory(scratch, readConverted));
   const stateFile = readFatFile(image, STATE_FILE);
   if (stateFile === null) return null;
-  try {
-    return SeedStateSchema.parse(JSON.parse(stateFile.toString()));
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => SeedStateSchema.parse(JSON.parse(stateFile.toString())));
 };
 
 /**

@@ -4,20 +4,20 @@ import { createReadStream, createWriteStream } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { ListAuditInputSchema, ListAuditOutputSchema, type ListAuditOutput } from '@quorate/core/api/audit';
+import { ListAuditInputSchema, type ListAuditOutput, ListAuditOutputSchema } from '@quorate/core/api/audit';
 import { type VerifyAuditOutput, VerifyAuditOutputSchema } from '@quorate/core/audit/chain';
 import { AUDIT_CLASSES, type AuditEntry } from '@quorate/core/audit/entry';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatTime } from '@quorate/core/text/format';
 import { describeIssue } from '@quorate/core/text/validation';
 import { Command, Option } from 'commander';
 import { assertChainValid, createAuditExportVerifier } from '../audit-export-verifier';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
+import { formatTable } from '../view/table';
 import { defineCommand, defineCommandGroup, printResult } from './command';
 import { OVERWRITE_OPTION, requireWritableOutput, toTemporaryPath } from './output-file';
 import { type ListOptions, printPages, withPaging } from './paging';
-import { formatTime } from '@quorate/core/text/format';
-import { formatTable } from '../view/table';
 
 /** Formats a page of audit log entries, newest first, followed by the command that shows older entries. */
 const formatAuditEntries = ({ entries, nextCursor, searched }: ListAuditOutput): string => {

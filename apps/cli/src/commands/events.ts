@@ -1,6 +1,6 @@
 // Implements `quorate cluster events`, which lists the cluster's events or streams new ones.
 
-import { EventsMessageSchema, ListEventsOutputSchema, type ListEventsOutput } from '@quorate/core/api/events';
+import { EventsMessageSchema, type ListEventsOutput, ListEventsOutputSchema } from '@quorate/core/api/events';
 import { AppError } from '@quorate/core/errors/app-error';
 import { EVENT_TYPES, type QuorateEvent } from '@quorate/core/events/event';
 import { type EventFilter, eventMatcher, expandTypes } from '@quorate/core/events/event-filter';
@@ -9,11 +9,11 @@ import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
+import { formatTable } from '../view/table';
 import { defineCommand } from './command';
 import { findVmId } from './find-vm-id';
 import { type ListOptions, parseLimit, printPages, withPaging } from './paging';
 import { createDisconnectReporter } from './watch';
-import { formatTable } from '../view/table';
 
 type FollowOptions = {
   readonly client: QuorateClient;

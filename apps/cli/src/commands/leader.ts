@@ -1,15 +1,15 @@
 // Implements `quorate cluster leader`, which shows the etcd leader and transfers leadership to another voter.
 
 import { TransferLeadershipOutputSchema } from '@quorate/core/api/cluster';
-import { LeadershipPreviewSchema, type LeadershipPreview } from '@quorate/core/cluster/reports';
+import { type LeadershipPreview, LeadershipPreviewSchema } from '@quorate/core/cluster/reports';
 import { AppError } from '@quorate/core/errors/app-error';
+import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
-import { confirm, defineCommand, findMember, printResult } from './command';
-import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
-import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { formatQuorumLine } from '../view/members';
 import { formatTable } from '../view/table';
+import { confirm, defineCommand, findMember, printResult } from './command';
+import { defineQueryCommand, WATCH_OPTION } from './declared-commands';
 
 type Candidate = LeadershipPreview['candidates'][number];
 

@@ -2,8 +2,13 @@
 
 import { type Network, type NetworkTopology, NetworkTopologySchema, networkKind } from '@quorate/core/api/networks';
 import { AppError } from '@quorate/core/errors/app-error';
+import {
+  ConnectionExplanationSchema,
+  ExplainConnectionInputSchema,
+} from '@quorate/core/networks/connection-explanation';
 import { NO_RULES } from '@quorate/core/networks/network-rules';
 import { formatForward } from '@quorate/core/vms/forward';
+import { Option } from 'commander';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
@@ -19,11 +24,6 @@ import { networkSetCommand, parseAddressRange } from './network-set';
 import { defineResourceCommand } from './resource-commands';
 import { createResource, updateResource } from './resource-requests';
 import { securityGroupCommand } from './security-group';
-import {
-  ConnectionExplanationSchema,
-  ExplainConnectionInputSchema,
-} from '@quorate/core/networks/connection-explanation';
-import { Option } from 'commander';
 
 type ExplainOptions = { readonly protocol?: 'tcp' | 'udp' | 'icmp'; readonly network?: string };
 

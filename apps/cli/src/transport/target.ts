@@ -5,6 +5,7 @@ import { access } from 'node:fs/promises';
 import path from 'node:path';
 import { normalizeEndpointUrl } from '@quorate/client/endpoints';
 import { AppError } from '@quorate/core/errors/app-error';
+import { succeeds } from '@quorate/core/errors/attempt';
 import { isLoopbackHost } from '@quorate/core/text/address';
 
 /** An address at which a replica serves the API. */
@@ -87,10 +88,7 @@ const parseEndpoint = (text: string): URL => {
 
 const firstAccessible = async (paths: readonly string[]): Promise<string | null> => {
   for (const socket of paths) {
-    const isAccessible = await access(socket, constants.R_OK | constants.W_OK).then(
-      () => true,
-      () => false,
-    );
+    const isAccessible = await succeeds(access(socket, constants.R_OK | constants.W_OK));
     if (isAccessible) return socket;
   }
   return null;

@@ -2,6 +2,7 @@ import { access, constants } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { isVerified, type Verification } from '@quorate/core/cluster-backups/snapshots/verification';
+import { succeeds } from '@quorate/core/errors/attempt';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { createSnapshotOpener, removeLeftoverSnapshotDirs } from '@quorate/etcd/open-snapshot';
 import { findEtcd, findEtcdutl } from '@quorate/host/executable';
@@ -106,9 +107,6 @@ const formatVerdict = (verification: Verification): string => {
 const chooseScratchDir = async (file: string, specified: string | undefined): Promise<string> => {
   if (specified !== undefined) return resolve(specified);
   const backupDir = dirname(file);
-  const isWritable = await access(backupDir, constants.W_OK).then(
-    () => true,
-    () => false,
-  );
+  const isWritable = await succeeds(access(backupDir, constants.W_OK));
   return isWritable ? join(backupDir, '.quorate-opened') : join(tmpdir(), 'quorate-opened');
 };

@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
+import { succeeds } from '@quorate/core/errors/attempt';
 import type { HealthCheckFacts } from '@quorate/core/health/catalog';
 import { access, chmod, lstat, readdir, realpath, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
@@ -111,10 +112,7 @@ const checkOwner = async (path: string, stats: Stats): Promise<PermissionProblem
   if (stats.uid === uid) return null;
   const command = `chown -R ${uid}:${process.getgid?.() ?? 0} ${shellQuote(path)}`;
   const problem = `belongs to user ${stats.uid}, but Quorate runs as user ${uid}`;
-  const isReadable = await access(path, constants.R_OK).then(
-    () => true,
-    () => false,
-  );
+  const isReadable = await succeeds(access(path, constants.R_OK));
   if (!isReadable)
     throw new AppError('FILE_PERMISSION_DENIED', {
       message: `${path} ${problem}`,

@@ -1,5 +1,6 @@
 /** Checks the permissions of keys and data when a replica starts, and keeps the health check up to date afterwards. */
 
+import { succeeds } from '@quorate/core/errors/attempt';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { statfs } from '@quorate/kit/isolated-fs';
 import { runLoop } from '@quorate/kit/loop';
@@ -14,10 +15,7 @@ const BACKUP_DIR_TIMEOUT_MS = 2_000;
 
 const isBackupDirResponding = (dir: string, dataDir: string): Promise<boolean> => {
   isolateBackupDir(dir, dataDir);
-  return raceAbort(statfs(dir), withTimeout(undefined, BACKUP_DIR_TIMEOUT_MS)).then(
-    () => true,
-    () => false,
-  );
+  return succeeds(raceAbort(statfs(dir), withTimeout(undefined, BACKUP_DIR_TIMEOUT_MS)));
 };
 
 /**

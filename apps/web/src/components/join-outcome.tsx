@@ -2,7 +2,6 @@
 
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import { CircleCheck, CircleDashed, CircleX, LoaderCircle, type LucideIcon } from 'lucide-react';
-import type { ReactNode } from 'react';
 import { JoinCheckList } from './check-list';
 import { summarizeChecks } from './describe-checks';
 import { JoinProgressView } from './join-progress';
@@ -32,18 +31,16 @@ type CheckDetailsProps = {
   readonly name: string;
   readonly checks: NonNullable<JoinProgress['checks']>;
   readonly isOpen?: boolean;
-  readonly note?: ReactNode;
 };
 
 /** Shows the preflight checks of a join in a section that is collapsed unless a check failed. */
-export const CheckDetails = ({ name, checks, isOpen, note }: CheckDetailsProps) => (
+export const CheckDetails = ({ name, checks, isOpen }: CheckDetailsProps) => (
   <details open={isOpen ?? checks.some((check) => check.verdict === 'fail')} className="group">
     <summary className="cursor-pointer text-sm font-medium text-soft select-none hover:text-ink">
       Preflight checks: {summarizeChecks(checks)}
     </summary>
     <div className="flex flex-col gap-2 pt-2">
       <JoinCheckList label={`Preflight checks for ${name}`} checks={checks} />
-      {note && <p className="text-xs text-faint">{note}</p>}
     </div>
   </details>
 );

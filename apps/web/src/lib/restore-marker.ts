@@ -1,3 +1,5 @@
+import { tryOrNull } from '@quorate/core/errors/attempt';
+
 /**
  * Records in `sessionStorage` that a cluster restore is in progress. A restore ends all sessions, and the sign-in page
  * uses the marker to explain why. If storage is unavailable, no explanation is shown.
@@ -8,13 +10,7 @@ const KEY = 'quorate.restore';
 export type RestoreMarker = { readonly id: string; readonly name: string | null };
 
 export const restoreMarkerStorage = {
-  read: (): RestoreMarker | null => {
-    try {
-      return parseRestoreMarker(sessionStorage.getItem(KEY));
-    } catch {
-      return null;
-    }
-  },
+  read: (): RestoreMarker | null => tryOrNull(() => parseRestoreMarker(sessionStorage.getItem(KEY))),
   /** Stores the marker. Pass null when the restore has finished. */
   write: (marker: RestoreMarker | null): void => {
     try {

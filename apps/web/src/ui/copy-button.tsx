@@ -10,11 +10,10 @@ type CopyButtonProps = {
   readonly text: string;
   /** Describes the copied text in the accessible name, such as "member id of r1". */
   readonly description: string;
-  readonly size?: 'small' | 'normal';
 };
 
 /** A button that copies a text to the clipboard and briefly shows whether that succeeded. */
-export const CopyButton = ({ text, description, size = 'small' }: CopyButtonProps) => {
+export const CopyButton = ({ text, description }: CopyButtonProps) => {
   const [state, setState] = useState<CopyState>('idle');
   useEffect(() => {
     if (state === 'idle') return;
@@ -31,7 +30,7 @@ export const CopyButton = ({ text, description, size = 'small' }: CopyButtonProp
       <IconButton
         icon={icons[state]}
         label={labels[state]}
-        size={size}
+        size="small"
         onClick={() => void copyText(text).then((isCopied) => setState(isCopied ? 'copied' : 'failed'))}
       />
       <span role="status" className="sr-only">

@@ -47,3 +47,11 @@ export const Drawer = ({ open, onClose, title, description, wide = false, childr
     </Base.Root>
   );
 };
+
+/** A part of a drawer's content, with a heading. */
+export const DrawerSection = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
+  <section aria-label={title} className="flex flex-col gap-2">
+    <h3 className="text-sm font-semibold">{title}</h3>
+    {children}
+  </section>
+);

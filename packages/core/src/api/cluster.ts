@@ -88,7 +88,6 @@ export const TakeOverOutputSchema = z.object({
   /** False if the cluster was not suspended, so that nothing changed. */
   wasSuspended: z.boolean(),
 });
-export type TakeOverOutput = z.infer<typeof TakeOverOutputSchema>;
 
 export const PromoteMemberInputSchema = z.object({ id: RemoveMemberInputSchema.shape.id });
 export const PromoteMemberOutputSchema = z.object({

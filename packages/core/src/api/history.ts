@@ -25,7 +25,6 @@ const HistoryPeriodSchema = z.object({
     .optional()
     .describe('End of the time range (ISO 8601). Default: now.'),
 });
-export type HistoryPeriod = z.output<typeof HistoryPeriodSchema>;
 
 export const HistoryRangeSchema = HistoryPeriodSchema.extend({
   points: z

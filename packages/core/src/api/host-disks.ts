@@ -46,7 +46,6 @@ export type WipeDisksInput = z.infer<typeof WipeDisksInputSchema>;
 export const WipeDisksOutputSchema = z.object({ name: z.string(), disks: z.array(z.string()) });
 
 export const DiskPoolOutputSchema = z.object({ name: z.string(), pool: z.string(), path: z.string() });
-export type DiskPoolOutput = z.infer<typeof DiskPoolOutputSchema>;
 
 export const UnmountNfsInputSchema = HostPoolSchema.pick({ pool: true });
 export const MountNfsInputSchema = UnmountNfsInputSchema.extend({

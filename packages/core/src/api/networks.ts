@@ -109,7 +109,6 @@ export const networkKind = defineKind({
   },
 });
 export type Network = ResourceOf<typeof networkKind>;
-export type CreateNetworkInput = z.output<typeof networkKind.createSchema>;
 export type UpdateNetworkInput = z.output<typeof networkKind.updateSchema>;
 
 /** A network with the nodes that it spans and its load balancers. */

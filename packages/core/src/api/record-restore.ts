@@ -48,7 +48,6 @@ export type PlanRecordRestoreInput = z.output<typeof PlanRecordRestoreInputSchem
  */
 export const RECORD_ACTIONS = ['create', 'change', 'equal', 'refused'] as const;
 export const RecordActionSchema = z.enum(RECORD_ACTIONS);
-export type RecordAction = z.infer<typeof RecordActionSchema>;
 
 export const PlannedRecordSchema = z.object({
   path: z.string(),

@@ -21,7 +21,6 @@ export const CreateRecoveryKitInputSchema = z.object({
     )
     .meta({ secret: true }),
 });
-export type CreateRecoveryKitInput = z.output<typeof CreateRecoveryKitInputSchema>;
 
 export const CreateRecoveryKitOutputSchema = z.object({ fileName: z.string(), kit: RecoveryKitSchema });
 export type CreateRecoveryKitOutput = z.infer<typeof CreateRecoveryKitOutputSchema>;

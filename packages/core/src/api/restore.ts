@@ -145,4 +145,3 @@ export const RestoreStatusOutputSchema = z.object({
 });
 export type RestoreStatusOutput = z.output<typeof RestoreStatusOutputSchema>;
 export const RestoreStartedOutputSchema = z.object({ id: OperationIdSchema });
-export type RestoreStartedOutput = z.output<typeof RestoreStartedOutputSchema>;

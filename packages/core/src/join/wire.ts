@@ -143,7 +143,6 @@ export type ProgressResponse = z.infer<typeof ProgressResponseSchema>;
 
 /** The body of `POST /v1/cluster/join/:id/undo`. */
 export const UndoRequestSchema = z.object({ token: TokenSchema.nullable(), reason: z.string().max(500) });
-export type UndoRequest = z.infer<typeof UndoRequestSchema>;
 export const UndoResponseSchema = z.object({ phase: JoinPhaseSchema });
 
 /** The status that a replica reports to the other replicas. */

@@ -1,7 +1,5 @@
 import type { FieldChange, FieldPath } from '../api/manifests';
-
-const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);
+import { isRecord } from '../text/json';
 
 /**
  * Lists the fields in which two JSON values differ. An undefined field equals an absent one. Objects are compared by
@@ -13,11 +11,11 @@ export const compareValues = (from: unknown, to: unknown, path: FieldPath): Fiel
   if (isEqual(from, to)) return [];
   const before = from ?? {};
   const after = to ?? {};
-  if (isObject(before) && isObject(after))
+  if (isRecord(before) && isRecord(after))
     return Object.keys({ ...after, ...before }).flatMap((key) =>
       compareValues(getField(before, key), getField(after, key), [...path, key]),
     );
-  if (!Array.isArray(from) || !Array.isArray(to) || ![...from, ...to].every(isObject)) return [{ path, from, to }];
+  if (!Array.isArray(from) || !Array.isArray(to) || ![...from, ...to].every(isRecord)) return [{ path, from, to }];
   return (from.length > to.length ? from : to).flatMap((_, index) =>
     index < from.length && index < to.length
       ? compareValues(from[index], to[index], [...path, index])
@@ -33,7 +31,7 @@ const isEqual = (a: unknown, b: unknown): boolean => {
   if (a === b) return true;
   if (Array.isArray(a) && Array.isArray(b))
     return a.length === b.length && a.every((item, index) => isEqual(item, b[index]));
-  if (!isObject(a) || !isObject(b)) return false;
+  if (!isRecord(a) || !isRecord(b)) return false;
   return (
     Object.keys(a).every((key) => isEqual(a[key], b[key])) &&
     Object.keys(b).every((key) => b[key] === undefined || Object.hasOwn(a, key))

@@ -226,7 +226,3 @@ export const isNodeAddress = ({ blocked }: GuestFilter, address: string): boolea
       service === 'cluster' && ranges.some(({ first, last }) => first <= number && number <= last),
   );
 };
-
-/** Returns true if the rules cannot allow more than any other rules, including those that only the nodes know. */
-export const isDenyingAll = ({ allow, deny }: NetworkRules): boolean =>
-  allow.length === 0 && deny.includes('0.0.0.0/0');

@@ -43,7 +43,6 @@ export const NodeGenerationSchema = z.object({
   /** The replica's version, which a node checks before it joins. */
   quorateVersion: z.string(),
 });
-export type NodeGeneration = z.infer<typeof NodeGenerationSchema>;
 
 /** The cluster configuration that replicas send to a node. */
 export const ClusterInfoSchema = z.object({

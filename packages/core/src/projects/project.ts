@@ -41,7 +41,6 @@ export const toQuotaLimits = ({ memory, disk, ...counts }: ProjectSpec['quota'])
   memoryBytes: toBytes(memory),
   diskBytes: toBytes(disk),
 });
-export type QuotaLimits = ReturnType<typeof toQuotaLimits>;
 
 /** What a project may use. The defaults are those of a new project. */
 export const ProjectSpecSchema = z.strictObject({

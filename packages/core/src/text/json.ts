@@ -6,3 +6,7 @@ export const tryParseJson = (text: string | null | undefined): unknown => {
     return undefined;
   }
 };
+
+/** Returns true for an object that is not null or an array. */
+export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);

@@ -1,6 +1,7 @@
 /** Rejects the data directories, backups, peers and packages of Quorate versions that are too old. */
 import * as z from 'zod';
 import { AppError } from '../errors/app-error';
+import { tryOrNull } from '../errors/attempt';
 import { compareNatural } from '../text/natural-order';
 
 /** The oldest release series whose data this release reads. */
@@ -49,10 +50,5 @@ const AnyIdentitySchema = z.object({ clusterId: z.string(), quorateVersion: z.st
  *
  * @param text - The content of the file.
  */
-export const checkIdentityVersion = (text: string, source: VersionSource): AppError | null => {
-  try {
-    return checkVersion(AnyIdentitySchema.parse(JSON.parse(text)).quorateVersion, source);
-  } catch {
-    return null;
-  }
-};
+export const checkIdentityVersion = (text: string, source: VersionSource): AppError | null =>
+  tryOrNull(() => checkVersion(AnyIdentitySchema.parse(JSON.parse(text)).quorateVersion, source));

@@ -30,7 +30,6 @@ export const createStartBarrier = () => {
     },
   };
 };
-export type StartBarrier = ReturnType<typeof createStartBarrier>;
 
 /** Divides VMs by their project, and keeps their order. */
 export const groupByProject = <T>(vms: readonly T[], getSpec: (vm: T) => OrderedVm): Map<string, T[]> => {

@@ -6,6 +6,7 @@
 import { constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { succeeds } from '@quorate/core/errors/attempt';
 import { formatDuration } from '@quorate/core/text/duration';
 import { withTimeout } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
@@ -59,10 +60,7 @@ const UNIT_PROPERTIES = [
 /** Returns the absolute path of a program, or null if it is not in `searchPath`. */
 export const findProgram = async (name: string, searchPath: string): Promise<string | null> => {
   for (const dir of searchPath.split(delimiter).filter((entry) => entry.startsWith('/'))) {
-    const isExecutable = await access(join(dir, name), constants.X_OK).then(
-      () => true,
-      () => false,
-    );
+    const isExecutable = await succeeds(access(join(dir, name), constants.X_OK));
     if (isExecutable) return join(dir, name);
   }
   return null;

@@ -1,17 +1,17 @@
 import { useSearchParams } from 'next/navigation';
+import { HostFailurePanel } from '../../components/host-failure';
+import { LoadingBoundary } from '../../components/lazy-dialog';
 import { OperationCards } from '../../components/tasks/task-details';
 import { AddHostButton } from '../../features/add-host/add-host-button';
 import { ClusterShutdownAction } from '../../features/hosts/cluster-shutdown';
 import { DevicesPanel } from '../../features/hosts/devices-panel';
+import { HostView } from '../../features/hosts/host-view';
 import { HostsPanel } from '../../features/hosts/hosts-panel';
 import { ReplacementPanels } from '../../features/hosts/replacement-panel';
-import { AppFrame } from '../app-frame';
-import { HostFailurePanel } from '../../components/host-failure';
-import { LoadingBoundary } from '../../components/lazy-dialog';
-import { HostView } from '../../features/hosts/host-view';
 import { lazyHostCharts } from '../../features/metrics/lazy-host-charts';
 import { HostVmsPanel } from '../../features/vms/host-vms-panel';
 import { usePreload } from '../../lib/lazy-component';
+import { AppFrame } from '../app-frame';
 
 /** The list of hosts or of devices, or one host if the URL has `?name=`. */
 export const HostsRoute = () => {

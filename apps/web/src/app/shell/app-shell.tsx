@@ -1,24 +1,24 @@
+import type { ClusterStatus } from '@quorate/core/api/cluster';
+import { RotateCw, X } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
 import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { Announcer } from '../../components/announcer';
-import { ClockProvider } from '../../components/clock';
-import { WithStatusLine, StatusMessage } from '../../components/status-line';
-import { useLive } from '../../lib/live/live-context';
-import { ShellHeader } from './shell-header';
 import { BrandMark } from '../../components/brand-mark';
-import { NavList } from './nav-list';
-import type { ClusterStatus } from '@quorate/core/api/cluster';
-import { describeChanges } from './describe-changes';
+import { ClockProvider } from '../../components/clock';
 import { detectHomeReplicaChange } from '../../components/describe-serving';
 import { ServingBanner } from '../../components/serving-banner';
+import { StatusMessage, WithStatusLine } from '../../components/status-line';
 import { useServing } from '../../lib/api-context';
-import { getHomeUrl } from '../../lib/navigate';
-import { useFault } from './use-fault';
-import { RotateCw, X } from 'lucide-react';
 import { formatList } from '../../lib/format';
+import { useLive } from '../../lib/live/live-context';
+import { getHomeUrl } from '../../lib/navigate';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
+import { describeChanges } from './describe-changes';
+import { NavList } from './nav-list';
 import { findNewReplicas } from './new-replicas';
+import { ShellHeader } from './shell-header';
+import { useFault } from './use-fault';
 
 /** The delay between readiness probes doubles up to the limit, and starts again when a voter leaves or returns. */
 const PROBE_DELAY_MS = { first: 1_000, limit: 15_000 } as const;

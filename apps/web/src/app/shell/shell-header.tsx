@@ -1,23 +1,23 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import { BookOpen, Menu, X, FolderKanban, CircleUser, Radio, RefreshCw, Unplug } from 'lucide-react';
-import { Suspense, useRef, useId } from 'react';
+import { BookOpen, CircleUser, FolderKanban, Menu, Radio, RefreshCw, Unplug, X } from 'lucide-react';
+import { Suspense, useId, useRef } from 'react';
+import { BrandMark } from '../../components/brand-mark';
 import { DocumentLink } from '../../components/document-link';
+import { createLazyDialog } from '../../components/lazy-dialog';
 import { useServing } from '../../lib/api-context';
 import { createLazyComponent, useDeferredRender } from '../../lib/lazy-component';
+import type { Connection } from '../../lib/live/connection';
 import { useLive } from '../../lib/live/live-context';
-import { useCurrentUser } from '../../lib/session/session-context';
-import { findRoute } from '../routes';
-import { Commands } from './commands';
-import { BrandMark } from '../../components/brand-mark';
-import { IconButton } from '../../ui/icon-button';
-import { NavList } from './nav-list';
 import { replaceQuery } from '../../lib/navigate';
 import { useProjectSelection, useProjects } from '../../lib/project-context';
 import { getFullName } from '../../lib/resources';
+import { useCurrentUser } from '../../lib/session/session-context';
 import { CURSORS_PARAM, updateListQuery } from '../../lib/use-query-params';
-import { createLazyDialog } from '../../components/lazy-dialog';
-import type { Connection } from '../../lib/live/connection';
+import { IconButton } from '../../ui/icon-button';
 import { StatusLabel } from '../../ui/status-label';
+import { findRoute } from '../routes';
+import { Commands } from './commands';
+import { NavList } from './nav-list';
 
 type ConnectionBadgeProps = {
   readonly connection: Connection;

@@ -28,10 +28,10 @@ export const JOB_PHASE_STYLES = {
 /** The job phases in display order. */
 export const JOB_PHASE_ORDER = Object.keys(JOB_PHASE_STYLES) as JobPhase[];
 
-export const JobPhaseLabel = ({ phase, pill = false }: { readonly phase: JobPhase; readonly pill?: boolean }) => {
+export const JobPhaseLabel = ({ phase }: { readonly phase: JobPhase }) => {
   const style: JobPhaseStyle = JOB_PHASE_STYLES[phase];
   return (
-    <StatusLabel tone={style.tone} icon={style.icon} pill={pill}>
+    <StatusLabel tone={style.tone} icon={style.icon}>
       {style.label}
     </StatusLabel>
   );

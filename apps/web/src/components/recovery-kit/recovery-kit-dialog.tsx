@@ -32,8 +32,7 @@ export const RecoveryKitDialog = ({ hasPassword, onClose }: RecoveryKitDialogPro
   });
   const { passphrase, again: confirmation } = values;
   const mutation = useApiMutation({
-    run: (input: { readonly passphrase: string; readonly password?: string }, idempotency) =>
-      api.recoveryKit.create.mutate(input, idempotency),
+    run: api.recoveryKit.create.mutate,
     onSuccess: ({ fileName, kit }) => {
       saveFile(fileName, new Blob([kit.text], { type: 'application/octet-stream' }));
       return queryClient.invalidateQueries(trpc.recoveryKit.state.queryFilter());

@@ -60,7 +60,7 @@ export const CreateTokenDialog = ({ disabledReason, limit, onClose }: CreateToke
   const { role, range, scopes, lifetime } = values;
   const scopeWarning = findScopeWarning(role, range === 'some' ? scopes : null);
   const creation = useApiMutation({
-    run: (input: ReturnType<typeof toCreateTokenInput>, idempotency) => access.tokens.create.mutate(input, idempotency),
+    run: access.tokens.create.mutate,
     onSettled: useInvalidateAccess(),
     gcTime: 0,
   });

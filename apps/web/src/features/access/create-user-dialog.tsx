@@ -19,8 +19,7 @@ type CreateUserDialogProps = { readonly disabledReason: string | null; readonly 
 export const CreateUserDialog = ({ disabledReason, onClose }: CreateUserDialogProps) => {
   const { access } = useApi();
   const creation = useApiMutation({
-    run: (input: { userName: string; displayName?: string; role: Role; projectRoles?: ProjectRoles }, idempotency) =>
-      access.users.create.mutate(input, idempotency),
+    run: access.users.create.mutate,
     onSettled: useInvalidateAccess(),
     gcTime: 0,
   });

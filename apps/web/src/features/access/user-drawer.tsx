@@ -84,12 +84,11 @@ const UserActions = ({ user, disabledReason, lastAdminReason, isSelf, onRemoved 
   const sessions = useInfiniteQuery(sessionsQuery(trpc, true));
   const userSessions = sessions.data?.pages.flatMap((page) => page.sessions).filter(({ userId }) => userId === user.id);
   const unlock = useApiMutation({
-    run: (input: { id: string }, idempotency) => api.access.users.unlock.mutate(input, idempotency),
+    run: api.access.users.unlock.mutate,
     onSettled,
   });
   const enable = useApiMutation({
-    run: (input: { id: string; isDisabled: boolean; ifMatch: string }, idempotency) =>
-      api.access.users.update.mutate(input, idempotency),
+    run: api.access.users.update.mutate,
     onSettled,
   });
   const failure = unlock.failure ?? enable.failure;

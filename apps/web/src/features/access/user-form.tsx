@@ -14,7 +14,7 @@ import { useInvalidateAccess } from './access-queries';
 import { EditConflictNotice } from './edit-conflict-notice';
 import { ProjectRolesField } from './project-roles-field';
 import { RoleField } from './role-field';
-import { getChangedFields, isEdited, toUserEdit, type UserEdit } from './user-edit';
+import { getChangedFields, isEdited, toUserEdit } from './user-edit';
 
 type UserFormProps = {
   /** The latest known version of the user. */
@@ -35,8 +35,7 @@ export const UserForm = ({ user, disabledReason, lastAdminReason }: UserFormProp
   const { access } = useApi();
   const [base, setBase] = useState(user);
   const update = useApiMutation({
-    run: (input: Partial<UserEdit> & { id: string; ifMatch: string }, idempotency) =>
-      access.users.update.mutate(input, idempotency),
+    run: access.users.update.mutate,
     onSettled: useInvalidateAccess(),
   });
   const {

@@ -1,3 +1,5 @@
+import { formatProjectRoles } from '@quorate/core/access/project-access';
+import type { User } from '@quorate/core/api/access';
 import { useInfiniteQuery, useQuery } from '@tanstack/react-query';
 import { UserPlus, Users } from 'lucide-react';
 import { useSearchParams } from 'next/navigation';
@@ -7,19 +9,17 @@ import { ListState } from '../../components/list-state';
 import type { PageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
+import { capitalize } from '../../lib/format';
 import { useSessionState } from '../../lib/session/session-context';
 import { useQueryFlag, useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
+import { DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { userQuery, usersQuery } from './access-queries';
 import { CreateUserDialog } from './create-user-dialog';
 import { UserDrawer } from './user-drawer';
 import { getLastAdminReason } from './user-edit';
-import { formatProjectRoles } from '@quorate/core/access/project-access';
-import type { User } from '@quorate/core/api/access';
-import { capitalize } from '../../lib/format';
-import { DataTable } from '../../ui/data-table';
 import { LastSignIn, SignInMethod, UserIdentity, UserStateMark } from './user-facts';
 
 type UsersListProps = {

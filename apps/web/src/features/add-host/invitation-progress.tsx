@@ -1,18 +1,18 @@
+import type { JoinToken } from '@quorate/core/api/join-tokens';
+import { useQuery } from '@tanstack/react-query';
 import { LoaderCircle, RotateCcw } from 'lucide-react';
+import { useEffect, useState } from 'react';
 import { useNow } from '../../components/clock';
 import type { PageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
+import { useTRPC } from '../../lib/api-context';
 import { formatList } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { JoinAttemptView, OUTCOME_LABELS } from './join-attempt-view';
-import { TokenStateMark } from './token-facts';
-import { getJoinTokenState } from './token-state';
-import type { JoinToken } from '@quorate/core/api/join-tokens';
-import { useQuery } from '@tanstack/react-query';
-import { useEffect, useState } from 'react';
-import { useTRPC } from '../../lib/api-context';
 import { type JoinAttempt, listJoinAttempts, rememberJoins } from './join-attempts';
+import { TokenStateMark } from './token-facts';
 import { lastJoinQuery, newestTokensQuery } from './token-queries';
+import { getJoinTokenState } from './token-state';
 
 type JoinAttempts = {
   readonly attempts: readonly JoinAttempt[];

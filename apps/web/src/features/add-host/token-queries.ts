@@ -34,7 +34,7 @@ export const useCreateJoinToken = (): ApiMutation<NewJoinToken, CreateJoinTokenO
   const api = useApi();
   const onSettled = useInvalidateTokens();
   return useApiMutation({
-    run: (input: NewJoinToken, idempotency) => api.joinTokens.create.mutate(input, idempotency),
+    run: api.joinTokens.create.mutate,
     onSettled,
     gcTime: 0,
   });

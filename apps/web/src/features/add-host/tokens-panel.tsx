@@ -5,17 +5,17 @@ import { useState } from 'react';
 import { BulkBar } from '../../components/bulk/bulk-bar';
 import { useSelection } from '../../components/bulk/selection';
 import { useNow } from '../../components/clock';
+import { ConfirmDialog } from '../../components/confirm-dialog';
 import { formatListCount, ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { useApi, useTRPC } from '../../lib/api-context';
+import { formatPlural } from '../../lib/format';
 import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
-import { joinTokenPagesQuery, useInvalidateTokens, tokenFilters } from './token-queries';
+import { joinTokenPagesQuery, tokenFilters, useInvalidateTokens } from './token-queries';
 import { getJoinTokenState, sortTokens } from './token-state';
 import { TokenTable } from './token-table';
-import { ConfirmDialog } from '../../components/confirm-dialog';
-import { formatPlural } from '../../lib/format';
 
 type RevokeTokenDialogProps = {
   readonly token: JoinToken;

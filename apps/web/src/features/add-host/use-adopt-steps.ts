@@ -1,12 +1,12 @@
+import { toClientError } from '@quorate/client/client-error';
 import type { AdoptInput, AdoptState } from '@quorate/core/api/adopt';
+import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 import { useState } from 'react';
 import type { UseFormReturn } from 'react-hook-form';
 import { useApiForm } from '../../components/form/use-api-form';
 import type { ApiFailure } from '../../lib/api-failure';
 import { ADOPT_FORM, type AdoptDraft, type DraftErrors, getFieldForError, toAdoptInput } from './adopt-draft';
 import { useAdoptHost } from './adopt-queries';
-import { toClientError } from '@quorate/client/client-error';
-import type { JoinCheck } from '@quorate/core/cluster/join-saga';
 
 /** The structured details of a rejected adoption. */
 type AdoptErrorDetails = {

@@ -6,7 +6,6 @@ import type { Incident } from '@quorate/core/api/incidents';
 import type { HealthCheckCode } from '@quorate/core/health/catalog';
 import { BellOff, Trash2 } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
-import type * as z from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -93,7 +92,7 @@ export const ChannelDialog = ({
     }),
   });
   const put = useApiMutation({
-    run: (input: ReturnType<typeof toChannelInput>, idempotency) => api.alerts.putChannel.mutate(input, idempotency),
+    run: api.alerts.putChannel.mutate,
     onSuccess: ({ secret }) => secret === null && onClose(),
     onSettled: useInvalidateAlerts(),
   });
@@ -255,7 +254,7 @@ export const MuteDialog = ({
     }),
   });
   const mutation = useApiMutation({
-    run: (input: z.input<typeof MuteInputSchema>, idempotency) => api.alerts.mute.mutate(input, idempotency),
+    run: api.alerts.mute.mutate,
     onSuccess: onClose,
     onSettled: useInvalidateAlerts(),
   });

@@ -3,14 +3,17 @@ import { roleAllows } from '@quorate/core/access/role-allows';
 import { type BackupPolicy, SetBackupPolicyInputSchema } from '@quorate/core/api/backup-policy';
 import { isNewBucket } from '@quorate/core/cluster-backups/snapshots/off-site-location';
 import { useQuery } from '@tanstack/react-query';
-import { Save, LifeBuoy } from 'lucide-react';
+import { LifeBuoy, Save } from 'lucide-react';
 import { useEffect, useEffectEvent, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { usePageContext } from '../../components/page-context';
+import { RecoveryKitDialog } from '../../components/recovery-kit/recovery-kit-dialog';
+import { recoveryKitQuery } from '../../components/recovery-kit/recovery-kit-query';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
+import { useSessionState } from '../../lib/session/session-context';
 import { Button } from '../../ui/button';
 import { DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
@@ -27,9 +30,6 @@ import { ConfigOverrides, DestinationFields, PolicyFields } from './policy-field
 import { PolicyPreview } from './policy-preview';
 import { policyPreviewQuery } from './policy-queries';
 import { useSetPolicy } from './use-set-policy';
-import { RecoveryKitDialog } from '../../components/recovery-kit/recovery-kit-dialog';
-import { recoveryKitQuery } from '../../components/recovery-kit/recovery-kit-query';
-import { useSessionState } from '../../lib/session/session-context';
 
 type PolicyFormProps = {
   /** The latest version of the policy. The parent keeps polling it while the form is open. */

@@ -8,11 +8,14 @@ import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useApi, useServing, useTRPC } from '../../lib/api-context';
+import { formatCount } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { downloadUrl } from '../../lib/save-file';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { CopyBlock } from '../../ui/copy-block';
+import { DataTable } from '../../ui/data-table';
+import { DrawerSection } from '../../ui/drawer';
 import { backupStatusQuery, operationsKey } from './backup-queries';
 import { DeleteSnapshotDialog } from './delete-snapshot-dialog';
 import { getDownloadDisabledReason } from './download-disabled-reason';
@@ -20,8 +23,6 @@ import { snapshotCommands } from './snapshot-commands';
 import { SnapshotCopies } from './snapshot-copies';
 import { SnapshotFacts } from './snapshot-facts';
 import { describeSnapshotState } from './snapshot-labels';
-import { formatCount } from '../../lib/format';
-import { DataTable } from '../../ui/data-table';
 
 type SnapshotDetailsProps = {
   readonly snapshot: Snapshot;
@@ -49,16 +50,16 @@ export const SnapshotDetails = ({ snapshot, allSnapshots, onJobStarted, onDelete
           </Button>
         </div>
       </div>
-      <Section title="Copies and verification">
+      <DrawerSection title="Copies and verification">
         <SnapshotCopies copies={snapshot.copies} />
-      </Section>
+      </DrawerSection>
       <SnapshotFacts snapshot={snapshot} />
-      <Section title="Records by type">
+      <DrawerSection title="Records by type">
         <SnapshotKeys keys={snapshot.keys} />
-      </Section>
-      <Section title="Without a running cluster">
+      </DrawerSection>
+      <DrawerSection title="Without a running cluster">
         <SnapshotCommandList snapshot={snapshot} />
-      </Section>
+      </DrawerSection>
       <p className="flex flex-wrap gap-x-4 text-xs">
         <JobsLink kind="backup.snapshot">View backup jobs</JobsLink>
         <JobsLink kind="backup.verify">View verification jobs</JobsLink>
@@ -90,13 +91,6 @@ const JobsLink = ({ kind, children }: { readonly kind: string; readonly children
   >
     {children}
   </PageLink>
-);
-
-const Section = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
-  <section aria-label={title} className="flex flex-col gap-2">
-    <h3 className="text-sm font-semibold">{title}</h3>
-    {children}
-  </section>
 );
 
 /** Opens the dialog for restoring the whole cluster (`?restore=`). */
@@ -220,7 +214,7 @@ const DownloadButton = ({
   const { backups } = useApi();
   const serving = useServing();
   const mutation = useApiMutation({
-    run: (input: { readonly name: string }, idempotency) => backups.download.mutate(input, idempotency),
+    run: backups.download.mutate,
     onSuccess: ({ file }) => downloadUrl(snapshot.name, serving.url + file),
   });
   return (

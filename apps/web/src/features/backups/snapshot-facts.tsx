@@ -44,20 +44,13 @@ export const SnapshotFacts = ({ snapshot }: { readonly snapshot: Snapshot }) => 
 /**
  * Shows a time in the user's time zone and in UTC, which backup file names use. Shows only UTC if the two are the same.
  */
-const SnapshotTime = ({
-  at,
-  inRow = false,
-}: {
-  /** The time in ISO 8601 format. */ readonly at: string;
-  /** Shows both times on one line instead of two. */
-  readonly inRow?: boolean;
-}) => {
+const SnapshotTime = ({ at }: { readonly at: string }) => {
   const atMs = Date.parse(at);
   const utc = formatTimestamp(atMs, 'utc');
   const local = formatTimestamp(atMs, 'local');
   const isLocalUtc = new Date(atMs).getTimezoneOffset() === 0;
   return (
-    <time dateTime={at} className={`tabular-nums ${inRow ? 'flex flex-wrap gap-x-3' : 'flex flex-col'}`}>
+    <time dateTime={at} className="flex flex-col tabular-nums">
       <span className="whitespace-nowrap">{isLocalUtc ? utc : local}</span>
       {!isLocalUtc && <span className="text-xs whitespace-nowrap text-faint">{utc}</span>}
     </time>

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { describeSnapshotState, getLatestRestoreMs } from './snapshot-labels';
+import { describeSnapshotState } from './snapshot-labels';
 import { createCopy, createSnapshot } from './testing/snapshots';
 
 const AT = '2026-11-21T03:15:00.000Z';
@@ -27,19 +27,5 @@ describe('describeSnapshotState', () => {
         createSnapshot(AT, { state: 'pending', copies: [createCopy('r1', { isReachable: false }, 'pending')] }),
       ),
     ).toBe('all hosts with a copy are offline');
-  });
-});
-
-describe('getLatestRestoreMs', () => {
-  it('returns the most recent measurement', () => {
-    const measured = (replica: string, at: string, restoreMs: number | null) =>
-      createCopy(replica, { verification: { state: 'verified', at, checks: [], restoreMs } });
-    const copies = [
-      measured('r1', '2026-11-20T03:16:00.000Z', 900),
-      measured('r2', '2026-11-21T03:16:00.000Z', 1_400),
-      measured('r3', '2026-11-22T03:16:00.000Z', null),
-    ];
-    expect(getLatestRestoreMs({ copies })).toBe(1_400);
-    expect(getLatestRestoreMs({ copies: [createCopy('r1', {}, 'pending')] })).toBeNull();
   });
 });

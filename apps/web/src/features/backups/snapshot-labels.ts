@@ -55,10 +55,3 @@ export const describeSnapshotState = (snapshot: Pick<Snapshot, 'state' | 'copies
     .find(({ outcome }) => outcome === 'failed');
   return failed === undefined ? 'one of the backup checks did not pass' : failed.detail;
 };
-
-/** Returns the duration of the most recent test restore in milliseconds, or null if there has been none. */
-export const getLatestRestoreMs = ({ copies }: Pick<Snapshot, 'copies'>): number | null =>
-  copies
-    .filter(({ verification }) => verification.restoreMs !== null)
-    .toSorted((a, b) => (b.verification.at ?? '').localeCompare(a.verification.at ?? ''))[0]?.verification.restoreMs ??
-  null;

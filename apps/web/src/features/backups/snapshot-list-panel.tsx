@@ -1,3 +1,4 @@
+import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { useQueryClient } from '@tanstack/react-query';
 import { Archive, FilterX, Trash2, Upload } from 'lucide-react';
@@ -7,24 +8,23 @@ import { Help } from '../../components/help';
 import { ListSearch, useSearch } from '../../components/list-search';
 import { ListFailure } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
+import { PageLink } from '../../components/page-link';
+import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
-import { formatPlural, formatBytes, formatList } from '../../lib/format';
+import { formatBytes, formatList, formatPlural } from '../../lib/format';
 import type { QueryChanges } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 import { Skeleton } from '../../ui/skeleton';
+import { StatusLabel } from '../../ui/status-label';
 import { VirtualList } from '../../ui/virtual-list';
 import { invalidateBackups } from './backup-queries';
 import { hasSnapshotFilter, matchesFilter, NO_SNAPSHOT_FILTER, type SnapshotFilter } from './snapshot-filter';
-import { SNAPSHOT_STATES, stateStyles, describeSnapshotState, originLabels } from './snapshot-labels';
+import { describeSnapshotState, originLabels, SNAPSHOT_STATES, stateStyles } from './snapshot-labels';
 import { TakeSnapshotButton } from './take-snapshot-button';
 import { type Snapshots, useSnapshots } from './use-snapshots';
-import { roleAllows } from '@quorate/core/access/role-allows';
-import { PageLink } from '../../components/page-link';
-import { TimeText } from '../../components/time-text';
-import { StatusLabel } from '../../ui/status-label';
 
 type SnapshotRowProps = { readonly snapshot: Snapshot; readonly onOpen: (name: string) => void };
 

@@ -50,7 +50,7 @@ const useTakeSnapshot = () => {
   const trpc = useTRPC();
   const [, updateSearchParams] = useQueryParams();
   return useApiMutation({
-    run: (input: { readonly replica: string | null }, idempotency) => backups.create.mutate(input, idempotency),
+    run: backups.create.mutate,
     onSuccess: ({ jobId }) => {
       updateSearchParams({ job: jobId, take: null });
       void queryClient.invalidateQueries({ queryKey: operationsKey(trpc) });

@@ -1,7 +1,7 @@
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useApiMutation } from '../../lib/use-api-mutation';
-import type { DestinationChange, Rules } from './policy-draft';
+import type { Rules } from './policy-draft';
 import { backupPolicyQuery, invalidatePolicy } from './policy-queries';
 
 /**
@@ -14,8 +14,7 @@ export const useSetPolicy = () => {
   const trpc = useTRPC();
   const policy = useQuery(backupPolicyQuery(trpc)).data?.policy ?? null;
   const mutation = useApiMutation({
-    run: (input: Rules & DestinationChange & { readonly ifMatch: string }, idempotency) =>
-      api.backups.policy.set.mutate(input, idempotency),
+    run: api.backups.policy.set.mutate,
     onSettled: () => invalidatePolicy(queryClient, trpc),
   });
   return {

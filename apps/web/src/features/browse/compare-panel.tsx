@@ -1,9 +1,10 @@
+import type { RecordDifference } from '@quorate/core/api/browse';
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { useQuery } from '@tanstack/react-query';
 import { Equal, RefreshCw } from 'lucide-react';
 import { useTRPC } from '../../lib/api-context';
-import { formatCount, formatPlural, formatTimestamp, formatBytes } from '../../lib/format';
+import { formatBytes, formatCount, formatPlural, formatTimestamp } from '../../lib/format';
 import { usePreference } from '../../lib/preference';
 import { type TimeZone, timeZonePreference } from '../../lib/time-zone';
 import { Button } from '../../ui/button';
@@ -13,6 +14,7 @@ import { FilterField } from '../../ui/filter-field';
 import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 import { SelectField } from '../../ui/select-field';
+import { StatusLabel } from '../../ui/status-label';
 import { VirtualList } from '../../ui/virtual-list';
 import { BrowseFailure } from './browse-failure';
 import { type BrowseParams, CHANGES, LIVE } from './browse-params';
@@ -20,10 +22,8 @@ import { snapshotNamesQuery } from './browse-queries';
 import { changeStyles, formatSideName } from './change-styles';
 import { DifferenceSumsPanel } from './difference-sums-panel';
 import { OpeningProgress } from './opening-progress';
-import { type Differences, useDifferences } from './use-differences';
-import type { RecordDifference } from '@quorate/core/api/browse';
-import { StatusLabel } from '../../ui/status-label';
 import { PathText } from './record-row';
+import { type Differences, useDifferences } from './use-differences';
 
 type DifferenceRowProps = { readonly difference: RecordDifference; readonly onOpen: (path: string) => void };
 

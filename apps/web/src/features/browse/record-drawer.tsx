@@ -1,13 +1,15 @@
+import type { RecordHead } from '@quorate/core/api/browse';
 import { useQuery } from '@tanstack/react-query';
 import { Search, Square } from 'lucide-react';
-import type { ReactNode } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
+import { formatBytes, formatCount } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { CopyButton } from '../../ui/copy-button';
-import { Drawer } from '../../ui/drawer';
+import { Drawer, DrawerSection } from '../../ui/drawer';
+import { Fact } from '../../ui/fact';
 import { Notice } from '../../ui/notice';
 import { ProgressBar } from '../../ui/progress-bar';
 import { BrowseFailure } from './browse-failure';
@@ -20,9 +22,6 @@ import { RecordValue } from './record-value';
 import { RestoreButton } from './restore-button';
 import type { RestoreDialogComponent } from './restore-dialog-types';
 import { useFindRecord } from './use-find-record';
-import type { RecordHead } from '@quorate/core/api/browse';
-import { formatBytes, formatCount } from '../../lib/format';
-import { Fact } from '../../ui/fact';
 
 type RecordDrawerProps = {
   readonly params: BrowseParams;
@@ -41,9 +40,9 @@ export const RecordDrawer = ({ params, path, restoreDialog, onClose }: RecordDra
   const isMissing = query.isError && toApiFailure(query.error).code === 'NOT_FOUND';
   const record = query.data?.record;
   const comparison = (
-    <Section title="Comparison">
+    <DrawerSection title="Comparison">
       <RecordComparison snapshot={snapshot} path={path} against={params.against} />
-    </Section>
+    </DrawerSection>
   );
   return (
     <Drawer
@@ -78,25 +77,18 @@ export const RecordDrawer = ({ params, path, restoreDialog, onClose }: RecordDra
       )}
       {params.view === 'compare' && comparison}
       {record && (
-        <Section title="Value in this backup">
+        <DrawerSection title="Value in this backup">
           <RecordValue key={`${snapshot} ${path}`} snapshot={snapshot} record={record} />
-        </Section>
+        </DrawerSection>
       )}
       {params.view === 'records' && comparison}
       {record && <RecordFacts record={record} />}
-      <Section title="Other backups">
+      <DrawerSection title="Other backups">
         <FindRecord key={path} path={path} />
-      </Section>
+      </DrawerSection>
     </Drawer>
   );
 };
-
-const Section = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
-  <section aria-label={title} className="flex flex-col gap-2">
-    <h3 className="text-sm font-semibold">{title}</h3>
-    {children}
-  </section>
-);
 
 /** Searches for the latest backup that contains a record, which helps to recover a deleted record. */
 const FindRecord = ({ path }: { readonly path: string }) => {

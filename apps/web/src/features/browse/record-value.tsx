@@ -72,8 +72,7 @@ const RevealSecretsButton = ({ snapshot, path, onRevealed }: RevealSecretsButton
   const { browse } = useApi();
   const { disabledReasonFor } = usePageContext();
   const mutation = useApiMutation({
-    run: (input: { readonly name: string; readonly path: string }, idempotency) =>
-      browse.reveal.mutate(input, idempotency),
+    run: browse.reveal.mutate,
     onSuccess: ({ record }) => onRevealed(record),
     // Do not keep the secrets in the mutation cache after the drawer closes.
     gcTime: 0,

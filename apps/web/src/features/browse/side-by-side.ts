@@ -1,5 +1,7 @@
 /** Computes a side-by-side diff of two JSON values. Object fields are aligned by name, and array items by index. */
 
+import { isRecord } from '@quorate/core/text/json';
+
 export type SideMark = 'same' | 'changed' | 'added' | 'removed';
 export type SideLine = {
   /** The text on each side, or null if that side has no line here. */
@@ -95,7 +97,7 @@ const pairChildren = (
       pair: { before: before[index], after: after[index] },
     }));
   }
-  if (!isObject(before) || !isObject(after)) return null;
+  if (!isRecord(before) || !isRecord(after)) return null;
   const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];
   if (names.length === 0) return null;
   return names.map((name) => ({
@@ -129,7 +131,7 @@ const formatJsonLines = ({ label, depth, field }: Position, value: unknown): rea
       ...value.flatMap((item: unknown) => formatJsonLines({ ...childPosition, label: '' }, item)),
       `${indent(depth)}]`,
     ];
-  if (isObject(value) && Object.keys(value).length > 0) {
+  if (isRecord(value) && Object.keys(value).length > 0) {
     const fields = Object.entries(value).flatMap(([name, item]) =>
       formatJsonLines({ ...childPosition, label: `${JSON.stringify(name)}: ` }, item),
     );
@@ -139,5 +141,3 @@ const formatJsonLines = ({ label, depth, field }: Position, value: unknown): rea
 };
 
 const indent = (depth: number): string => '  '.repeat(depth);
-const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
-  typeof value === 'object' && value !== null && !Array.isArray(value);

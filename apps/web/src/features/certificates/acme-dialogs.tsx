@@ -97,7 +97,7 @@ export const AcmeSettingsDialog = ({ existing, onClose }: DialogProps & { readon
     }),
   });
   const mutation = useApiMutation({
-    run: (input: Input, idempotency) => api.acme.set.mutate(input, idempotency),
+    run: api.acme.set.mutate,
     onSuccess: onClose,
     onSettled: () => queryClient.invalidateQueries(trpc.acme.pathFilter()),
   });

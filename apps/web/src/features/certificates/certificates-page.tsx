@@ -3,30 +3,30 @@ import { RefreshCw } from 'lucide-react';
 import { Suspense } from 'react';
 import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
+import { Help } from '../../components/help';
 import { usePageContext } from '../../components/page-context';
 import { TextWithTimes } from '../../components/text-with-times';
-import { useTRPC, type Trpc } from '../../lib/api-context';
+import { type Trpc, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { formatList, formatPlural } from '../../lib/format';
+import { LIVE_SLOW } from '../../lib/query-options';
 import { Button } from '../../ui/button';
+import { DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { CaPanel } from './ca-panel';
+import { Countdown, FingerprintText } from './certificate-facts';
 import {
-  getExpiryTone,
-  listDistinctCas,
-  sortByExpiry,
   CERTIFICATE_USAGES,
   describeRenewalMode,
   getExpiryAdvice,
+  getExpiryTone,
+  listDistinctCas,
   type ReplicaCertificate,
+  sortByExpiry,
 } from './describe-expiry';
 import { lazyAcmePanel, lazyRotationPanel, lazyUploadPanel } from './lazy-panels';
-import { LIVE_SLOW } from '../../lib/query-options';
-import { Help } from '../../components/help';
-import { DataTable } from '../../ui/data-table';
-import { Countdown, FingerprintText } from './certificate-facts';
 
 type CertificateListProps = { readonly certificates: readonly ReplicaCertificate[]; readonly nowMs: number };
 

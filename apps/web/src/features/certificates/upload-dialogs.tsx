@@ -1,11 +1,7 @@
 // The dialogs that upload and delete the dashboard's certificate.
 
 import { ACME_CERTIFICATE_NAME } from '@quorate/core/api/acme';
-import {
-  CERTIFICATE_FILE_MAX_BYTES,
-  type CertificateUpload,
-  CertificateUploadSchema,
-} from '@quorate/core/api/certificates';
+import { CERTIFICATE_FILE_MAX_BYTES, CertificateUploadSchema } from '@quorate/core/api/certificates';
 import { useQueryClient } from '@tanstack/react-query';
 import { Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -29,7 +25,7 @@ export const UploadCertificateDialog = ({ onClose }: DialogProps) => {
     messages: { files: 'Choose one to four files of at most 48 KiB each.' },
   });
   const mutation = useApiMutation({
-    run: (input: CertificateUpload, idempotency) => api.uploadedCertificate.set.mutate(input, idempotency),
+    run: api.uploadedCertificate.set.mutate,
     onSuccess: onClose,
     onSettled: async () => {
       await queryClient.invalidateQueries(trpc.uploadedCertificate.pathFilter());

@@ -2,7 +2,6 @@ import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { useQuery } from '@tanstack/react-query';
-import type { ReactNode } from 'react';
 import { LINK_CLASSES } from '../../components/compute-components';
 import { EVENT_STYLES } from '../../components/event-styles';
 import { ReadFailure } from '../../components/failure-notice';
@@ -15,7 +14,7 @@ import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { formatRoundTrip } from '../../lib/format';
-import { Drawer } from '../../ui/drawer';
+import { Drawer, DrawerSection } from '../../ui/drawer';
 import { Fact } from '../../ui/fact';
 import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
@@ -80,20 +79,20 @@ const MemberDetails = ({ status, member, disabledReason, onAction }: MemberDetai
     {member.join && <JoinProgressView join={member.join} />}
     <StuckLearnerWarning member={member} />
     <MemberFactList member={member} />
-    <Section title="Raft links">
+    <DrawerSection title="Raft links">
       <RaftLinks status={status} member={member} />
-    </Section>
-    <Section title="Actions">
+    </DrawerSection>
+    <DrawerSection title="Actions">
       <MemberActionList
         options={listMemberActions(status.members, member, disabledReason)}
         label={memberLabel(member)}
         onAction={(action) => onAction(action, member)}
       />
-    </Section>
+    </DrawerSection>
     {member.name !== '' && (
-      <Section title="Events">
+      <DrawerSection title="Events">
         <MemberEvents name={member.name} />
-      </Section>
+      </DrawerSection>
     )}
   </>
 );
@@ -122,13 +121,6 @@ const MemberFactList = ({ member }: { readonly member: Member }) => (
       <MemberAddress member={member} />
     </Fact>
   </dl>
-);
-
-const Section = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
-  <section aria-label={title} className="flex flex-col gap-2">
-    <h3 className="text-sm font-semibold">{title}</h3>
-    {children}
-  </section>
 );
 
 const LINK_DISPLAY = {

@@ -115,12 +115,11 @@ export const DrainDialog = ({ member, disabledReason, onClose, onDone }: MemberD
     toInput: ({ span, reason }) => ({ id, for: span, reason: toOptional(reason) }),
   });
   const startMaintenance = useApiMutation({
-    run: (input: { readonly id: string; readonly for: string; readonly reason?: string }, idempotency) =>
-      api.cluster.beginMaintenance.mutate(input, idempotency),
+    run: api.cluster.beginMaintenance.mutate,
     onSuccess: () => onDone(`${name} is in maintenance mode.`),
   });
   const endMaintenance = useApiMutation({
-    run: (input: { readonly id: string }, idempotency) => api.cluster.endMaintenance.mutate(input, idempotency),
+    run: api.cluster.endMaintenance.mutate,
     onSuccess: () => onDone(`${name} is no longer in maintenance mode.`),
   });
   const failure = startMaintenance.failure ?? endMaintenance.failure;

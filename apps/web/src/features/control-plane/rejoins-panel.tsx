@@ -47,11 +47,11 @@ const RejoinItem = ({
   const trpc = useTRPC();
   const onSettled = () => queryClient.invalidateQueries(trpc.cluster.rejoins.queryFilter());
   const approve = useApiMutation({
-    run: (input: { readonly name: string }, idempotency) => api.cluster.approveRejoin.mutate(input, idempotency),
+    run: api.cluster.approveRejoin.mutate,
     onSettled,
   });
   const deny = useApiMutation({
-    run: (input: { readonly name: string }, idempotency) => api.cluster.denyRejoin.mutate(input, idempotency),
+    run: api.cluster.denyRejoin.mutate,
     onSettled,
   });
   const { name, state, requestedAt } = rejoin;

@@ -1,22 +1,22 @@
+import type { RemovalPreview } from '@quorate/core/cluster/reports';
 import { useQuery } from '@tanstack/react-query';
 import { Trash2 } from 'lucide-react';
 import { useRef, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { Consequences } from '../../components/consequences';
 import { FailureNotice } from '../../components/failure-notice';
 import { memberLabel } from '../../components/member-label';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { Checkbox } from '../../ui/checkbox';
 import { Skeleton } from '../../ui/skeleton';
-import type { MemberDialogProps } from './member-dialog-props';
-import { removalPreviewQuery } from './member-queries';
-import { removalDisabledReason } from './removal-readiness';
-import { REPLICAS_PANEL_ID } from './replicas-panel-id';
-import type { RemovalPreview } from '@quorate/core/cluster/reports';
-import { Consequences } from '../../components/consequences';
 import { StatusLabel } from '../../ui/status-label';
 import type { Tone } from '../../ui/tone';
+import type { MemberDialogProps } from './member-dialog-props';
+import { removalPreviewQuery } from './member-queries';
 import { QuorumChange } from './quorum-change';
+import { removalDisabledReason } from './removal-readiness';
+import { REPLICAS_PANEL_ID } from './replicas-panel-id';
 
 const VERDICT_DISPLAY = {
   safe: { tone: 'ok', label: 'Safe' },

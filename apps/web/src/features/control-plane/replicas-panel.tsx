@@ -1,25 +1,25 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
+import type { Member } from '@quorate/core/cluster/member';
+import type { MemberAction } from '@quorate/core/cluster/member-actions';
+import { DatabaseBackup } from 'lucide-react';
+import { useSearchParams } from 'next/navigation';
+import { useEffect, useEffectEvent, useState } from 'react';
+import { ConfirmDialog } from '../../components/confirm-dialog';
 import { sortMembers } from '../../components/member-label';
+import { usePageContext } from '../../components/page-context';
+import { usePreload } from '../../lib/lazy-component';
+import { replaceQuery } from '../../lib/navigate';
 import { useQueryParams } from '../../lib/use-query-params';
+import type { MenuAction } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { formatMemberCounts } from './describe-members';
+import { listMemberActions, type MemberActionHandler } from './member-action';
+import { allMemberDialogs, memberDialogs } from './member-dialogs';
 import { MemberDrawer } from './member-drawer';
 import { MemberTable } from './member-table';
 import { REPLICAS_PANEL_ID } from './replicas-panel-id';
-import type { Member } from '@quorate/core/cluster/member';
-import { useSearchParams } from 'next/navigation';
-import { useEffect, useEffectEvent, useState } from 'react';
-import { replaceQuery } from '../../lib/navigate';
-import { listMemberActions, type MemberActionHandler } from './member-action';
-import type { MemberAction } from '@quorate/core/cluster/member-actions';
-import { usePreload } from '../../lib/lazy-component';
-import { allMemberDialogs, memberDialogs } from './member-dialogs';
-import { DatabaseBackup } from 'lucide-react';
-import { ConfirmDialog } from '../../components/confirm-dialog';
-import { usePageContext } from '../../components/page-context';
-import type { MenuAction } from '../../ui/action-menu';
 
 const SELF_REASON = 'A replica cannot rebuild itself. Open the dashboard of another replica.';
 

@@ -1,10 +1,10 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import { Panel } from '../../ui/panel';
-import { StatusLabel } from '../../ui/status-label';
-import { describeLinks, LINK_STATE_STYLES } from './describe-links';
 import { memberLabel } from '../../components/member-label';
 import { formatRoundTrip } from '../../lib/format';
 import { DataTable } from '../../ui/data-table';
+import { Panel } from '../../ui/panel';
+import { StatusLabel } from '../../ui/status-label';
+import { describeLinks, LINK_STATE_STYLES } from './describe-links';
 
 /** Shows the Raft links between the replicas. */
 export const TopologyPanel = ({ status }: { readonly status: ClusterStatus }) => {

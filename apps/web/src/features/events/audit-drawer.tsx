@@ -1,10 +1,9 @@
 import { describeActionKind, summarizeRequest } from '@quorate/core/audit/describe-action';
 import type { AuditEntry } from '@quorate/core/audit/entry';
-import type { ReactNode } from 'react';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { CopyBlock } from '../../ui/copy-block';
 import { CopyButton } from '../../ui/copy-button';
-import { Drawer } from '../../ui/drawer';
+import { Drawer, DrawerSection } from '../../ui/drawer';
 import { Fact } from '../../ui/fact';
 import { AUDIT_CLASS_LABELS } from './audit-filter';
 import { AuditResult } from './audit-result';
@@ -64,24 +63,17 @@ export const AuditDrawer = ({ entry, onClose }: { readonly entry: AuditEntry; re
         </Fact>
       )}
     </dl>
-    <Section title="Changes">
+    <DrawerSection title="Changes">
       <Changes changes={diffRecords(entry.before, entry.after)} />
-    </Section>
-    <Section title="Request">
+    </DrawerSection>
+    <DrawerSection title="Request">
       <CopyBlock label="Input" hint="secrets are never logged" text={prettyJson(entry.input)} />
-    </Section>
-    <Section title="Hash chain">
+    </DrawerSection>
+    <DrawerSection title="Hash chain">
       <CopyBlock label="Hash" text={entry.hash} />
       <CopyBlock label="Previous hash" text={entry.prevHash} />
-    </Section>
+    </DrawerSection>
   </Drawer>
-);
-
-const Section = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
-  <section aria-label={title} className="flex flex-col gap-2">
-    <h3 className="text-sm font-semibold">{title}</h3>
-    {children}
-  </section>
 );
 
 const Copyable = ({ text, description }: { readonly text: string; readonly description: string }) => (

@@ -2,7 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { History } from 'lucide-react';
 import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
-import { useTRPC, type Trpc } from '../../lib/api-context';
+import { type Trpc, useTRPC } from '../../lib/api-context';
 import { navigate } from '../../lib/navigate';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';

@@ -1,7 +1,7 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { isJobFinished, isJobSettled } from '@quorate/core/jobs/phase';
 import { useQueryClient } from '@tanstack/react-query';
-import { type ReactNode, useState } from 'react';
+import { useState } from 'react';
 import { useNow } from '../../components/clock';
 import { JsonBlock } from '../../components/jobs/json-block';
 import { TextWithTimes } from '../../components/text-with-times';
@@ -10,6 +10,7 @@ import { useTRPC } from '../../lib/api-context';
 import { useIsMember } from '../../lib/project-context';
 import { replaceCommands } from '../../lib/replace-commands';
 import { Button } from '../../ui/button';
+import { DrawerSection } from '../../ui/drawer';
 import { Notice } from '../../ui/notice';
 import { ProgressBar } from '../../ui/progress-bar';
 import { TONE_STYLES, type Tone } from '../../ui/tone';
@@ -68,34 +69,34 @@ export const JobDetails = ({ job, isQueuePaused, disabledReason, onMessage, onDe
         </Notice>
       )}
       {job.error?.hint && job.phase !== 'succeeded' && (
-        <Section title="Suggested fix">
+        <DrawerSection title="Suggested fix">
           <p className="wrap-anywhere whitespace-pre-wrap">{replaceCommands(job.error.hint)}</p>
-        </Section>
+        </DrawerSection>
       )}
-      <Section title="Attempts">
+      <DrawerSection title="Attempts">
         <JobAttempts job={job} />
-      </Section>
-      <Section title="Log">
+      </DrawerSection>
+      <DrawerSection title="Log">
         <JobLog
           id={job.id}
           restartKey={isJobSettled(job.phase) ? 'rests' : 'lives'}
           isFinished={isJobFinished(job.phase)}
           onFinished={() => void queryClient.invalidateQueries(trpc.jobs.show.queryFilter({ id: job.id }))}
         />
-      </Section>
+      </DrawerSection>
       <JobFacts job={job} />
       {job.phase === 'succeeded' && (
-        <Section title="Result">
+        <DrawerSection title="Result">
           {job.result === null ? (
             <p className="text-soft">The job returned no result.</p>
           ) : (
             <JsonBlock label="Result" value={job.result} />
           )}
-        </Section>
+        </DrawerSection>
       )}
-      <Section title="Payload">
+      <DrawerSection title="Payload">
         <JsonBlock label="Payload" value={job.payload} />
-      </Section>
+      </DrawerSection>
       {pendingAction && (
         <JobActionDialog
           job={job}
@@ -141,13 +142,6 @@ const JobButtons = ({ job, disabledReason, onAction }: JobButtonsProps) => {
     </div>
   );
 };
-
-const Section = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
-  <section aria-label={title} className="flex flex-col gap-2">
-    <h3 className="text-sm font-semibold">{title}</h3>
-    {children}
-  </section>
-);
 
 /** Lists the job's attempts, newest first, each with its replica, duration and error. */
 const JobAttempts = ({ job }: { readonly job: Job }) => {

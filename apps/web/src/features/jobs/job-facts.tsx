@@ -1,12 +1,12 @@
 import type { Job } from '@quorate/core/api/jobs';
-import { PageLink } from '../../components/page-link';
-import { TimeText } from '../../components/time-text';
-import { Fact } from '../../ui/fact';
 import { useQueries } from '@tanstack/react-query';
 import { JobPhaseLabel } from '../../components/jobs/job-phase';
+import { PageLink } from '../../components/page-link';
+import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { formatShortId } from '../../lib/format';
+import { Fact } from '../../ui/fact';
 import { jobQuery } from './job-queries';
 
 type DependencyQuery = {

@@ -3,20 +3,20 @@ import { Inbox } from 'lucide-react';
 import { Selectable, type Selection } from '../../components/bulk/selection';
 import { DocumentLink } from '../../components/document-link';
 import { SearchHalted } from '../../components/infinite-scroll';
-import { formatCount } from '../../lib/format';
-import { Button } from '../../ui/button';
-import { Empty } from '../../ui/empty';
-import { Skeleton } from '../../ui/skeleton';
-import { VirtualList } from '../../ui/virtual-list';
-import { hasJobFilter, NO_JOB_FILTER } from './job-filter';
-import { countAllJobs } from './queue-sums';
-import type { JobList } from './use-job-list';
 import { describePayload } from '../../components/jobs/describe-payload';
 import { JobPhaseLabel } from '../../components/jobs/job-phase';
 import { TimeText } from '../../components/time-text';
+import { formatCount } from '../../lib/format';
+import { Button } from '../../ui/button';
+import { Empty } from '../../ui/empty';
 import { ProgressBar } from '../../ui/progress-bar';
+import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
+import { VirtualList } from '../../ui/virtual-list';
 import { getDisplayTime } from './describe-job';
+import { hasJobFilter, NO_JOB_FILTER } from './job-filter';
+import { countAllJobs } from './queue-sums';
+import type { JobList } from './use-job-list';
 
 const ROW_HEIGHT = 37;
 

@@ -2,7 +2,7 @@ import { useQueryClient } from '@tanstack/react-query';
 import { Send } from 'lucide-react';
 import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
-import { JOB_FORM, type JobRequest, newJobDraft } from '../../components/jobs/job-draft';
+import { JOB_FORM, newJobDraft } from '../../components/jobs/job-draft';
 import { JobDraftFields } from '../../components/jobs/job-draft-fields';
 import { memberLabel, sortMembers } from '../../components/member-label';
 import { usePageContext } from '../../components/page-context';
@@ -23,7 +23,7 @@ export const NewJobDialog = ({ disabledReason, onClose, onCreated }: NewJobDialo
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const creation = useApiMutation({
-    run: (input: JobRequest, idempotency) => jobs.enqueue.mutate(input, idempotency),
+    run: jobs.enqueue.mutate,
     onSuccess: ({ job }) => queryClient.setQueryData(trpc.jobs.show.queryKey({ id: job.id }), job),
     onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });

@@ -3,7 +3,6 @@ import { ChangeQueueInputSchema } from '@quorate/core/api/queues';
 import { formatDuration } from '@quorate/core/text/duration';
 import { useQueryClient } from '@tanstack/react-query';
 import { Pause, Play, Save, Waves } from 'lucide-react';
-import type * as z from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { Consequences } from '../../components/consequences';
 import { FormText } from '../../components/form/fields';
@@ -127,10 +126,7 @@ const LimitsDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialogPro
     mode: 'onChange',
   });
   const mutation = useApiMutation({
-    run: (
-      input: { readonly name: string; readonly cluster: number | null; readonly replica: number | null },
-      idempotency,
-    ) => queues.change.mutate(input, idempotency),
+    run: queues.change.mutate,
     onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
   const field = { mono: true, inputMode: 'numeric', autoComplete: 'off', placeholder: 'Unlimited' } as const;
@@ -203,7 +199,7 @@ const RetentionDialog = ({ queue, disabledReason, onClose, onDone }: QueueDialog
     mode: 'onChange',
   });
   const mutation = useApiMutation({
-    run: (input: z.input<typeof ChangeQueueInputSchema>, idempotency) => queues.change.mutate(input, idempotency),
+    run: queues.change.mutate,
     onSettled: () => void queryClient.invalidateQueries(trpc.jobs.queues.pathFilter()),
   });
   const age = { mono: true, autoComplete: 'off' } as const;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { countActiveJobs, countAllJobs, countsSignature, getBarSegments, sumCounts } from './queue-sums';
+import { countAllJobs, countsSignature, getBarSegments, sumCounts } from './queue-sums';
 
 const zeroCounts = {
   running: 0,
@@ -23,8 +23,7 @@ describe('queue counts', () => {
     expect(sumCounts(queues, 'no such')).toEqual(zeroCounts);
   });
 
-  it('counts active jobs and all jobs', () => {
-    expect(countActiveJobs(sumCounts(queues))).toBe(3);
+  it('counts all jobs', () => {
     expect(countAllJobs(sumCounts(queues))).toBe(10);
   });
 

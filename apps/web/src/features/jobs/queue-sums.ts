@@ -15,10 +15,6 @@ export const sumCounts = (queues: readonly Pick<Queue, 'name' | 'counts'>[], que
   ) as PhaseCounts;
 };
 
-/** Returns the number of jobs that are running or waiting to run. */
-export const countActiveJobs = (counts: PhaseCounts): number =>
-  counts.running + counts.queued + counts.retrying + counts.scheduled;
-
 export const countAllJobs = (counts: PhaseCounts): number =>
   JOB_PHASE_ORDER.reduce((sum, phase) => sum + counts[phase], 0);
 

@@ -1,6 +1,6 @@
 // The dialogs that create, edit and delete keys in the key-value store.
 
-import type { KvEntry, PutKvInput } from '@quorate/core/api/kv';
+import type { KvEntry } from '@quorate/core/api/kv';
 import { PutKvInputSchema } from '@quorate/core/api/kv';
 import { Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -25,7 +25,7 @@ export const KeyDialog = ({ existing, onClose }: CloseProps & { readonly existin
     toInput: ({ key, value }) => ({ key: key.trim(), value, ifVersion: existing?.version ?? 0 }),
   });
   const put = useApiMutation({
-    run: (input: PutKvInput, idempotency) => api.kv.put.mutate(input, idempotency),
+    run: api.kv.put.mutate,
     onSuccess: onClose,
     onSettled: useRefreshKeys(),
   });

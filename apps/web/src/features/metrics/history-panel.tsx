@@ -2,6 +2,8 @@ import { ChartNoAxesCombined, Table } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { Help } from '../../components/help';
 import { ListState } from '../../components/list-state';
+import { TextWithTimes } from '../../components/text-with-times';
+import { TimeText } from '../../components/time-text';
 import { capitalize, formatSpan } from '../../lib/format';
 import { Empty } from '../../ui/empty';
 import { IconButton } from '../../ui/icon-button';
@@ -10,13 +12,11 @@ import { Segmented } from '../../ui/segmented';
 import { ChartFigure } from './chart-figure';
 import type { Chart } from './chart-series';
 import type { Steps } from './history-series';
+import { MARK_KINDS } from './marks';
 import { PRESETS, type Preset, toInterval, toWholeMinutes } from './period';
 import { PeriodForm } from './period-form';
 import type { Marks } from './use-marks';
 import type { PeriodState } from './use-period';
-import { TextWithTimes } from '../../components/text-with-times';
-import { TimeText } from '../../components/time-text';
-import { MARK_KINDS } from './marks';
 
 type HistoryPanelProps = PeriodState & {
   readonly title: string;

@@ -1,6 +1,6 @@
 // The dialogs that create a network and edit its traffic rules.
 
-import { type Network, networkKind, type UpdateNetworkInput } from '@quorate/core/api/networks';
+import { type Network, networkKind } from '@quorate/core/api/networks';
 import { NO_RULES } from '@quorate/core/networks/network-rules';
 import { OVERLAY_MTU } from '@quorate/core/networks/network-state';
 import { Network as NetworkIcon, Shield } from 'lucide-react';
@@ -37,7 +37,7 @@ export const RulesDialog = ({ network, onClose }: { readonly network: Network; r
     fields: { 'rules.allow': 'allow', 'rules.deny': 'deny' },
   });
   const save = useComputeMutation({
-    run: (input: UpdateNetworkInput, idempotency) => api.networks.update.mutate(input, idempotency),
+    run: api.networks.update.mutate,
     onSuccess: onClose,
   });
   return (
@@ -111,7 +111,7 @@ export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void 
   const qualify = useToFullName();
   const isAdmin = useRoles().role === 'admin';
   const create = useComputeMutation({
-    run: (input: ReturnType<typeof toNetworkInput>, idempotency) => api.networks.create.mutate(input, idempotency),
+    run: api.networks.create.mutate,
     onSuccess: onClose,
   });
   return (

@@ -1,6 +1,6 @@
 // The dialog that changes the settings of an existing network.
 
-import { type Network, networkKind, type UpdateNetworkInput } from '@quorate/core/api/networks';
+import { type Network, networkKind } from '@quorate/core/api/networks';
 import { OVERLAY_MTU } from '@quorate/core/networks/network-state';
 import { Network as NetworkIcon } from 'lucide-react';
 import { FormText } from '../../components/form/fields';
@@ -46,7 +46,7 @@ export const NetworkSettingsDialog = ({ network, onClose }: Props) => {
     fields: { 'range.first': 'first', 'range.last': 'last' },
   });
   const save = useComputeMutation({
-    run: (input: UpdateNetworkInput, idempotency) => api.networks.update.mutate(input, idempotency),
+    run: api.networks.update.mutate,
     onSuccess: onClose,
   });
   return (

@@ -1,16 +1,16 @@
+import { type SafetyVerdict, toSafetyVerdict } from '@quorate/core/safety/describe-safety';
+import { ShieldCheck } from 'lucide-react';
 import { HealthCheckList } from '../../components/health-check-list';
 import { IncidentCard } from '../../components/incident';
 import { usePageContext } from '../../components/page-context';
-import { Button } from '../../ui/button';
-import { Panel } from '../../ui/panel';
-import { useDismissed } from './dismissed';
-import { type SafetyVerdict, toSafetyVerdict } from '@quorate/core/safety/describe-safety';
-import { ShieldCheck } from 'lucide-react';
 import { TimeText } from '../../components/time-text';
 import { useSafety } from '../../lib/compute-queries';
 import { navigate } from '../../lib/navigate';
 import { useProject } from '../../lib/project-context';
+import { Button } from '../../ui/button';
+import { Panel } from '../../ui/panel';
 import { TONE_STYLES, type Tone } from '../../ui/tone';
+import { useDismissed } from './dismissed';
 
 const TONES = {
   critical: 'critical',

@@ -22,8 +22,7 @@ export const UndoNotice = ({ restore, title, onUndone }: UndoNoticeProps) => {
   const { recordRestore } = useApi();
   const { disabledReasonFor } = usePageContext();
   const undo = useApiMutation({
-    run: (input: { readonly id: string; readonly skipChanged: boolean }, idempotency) =>
-      recordRestore.undo.mutate(input, idempotency),
+    run: recordRestore.undo.mutate,
     onSuccess: onUndone,
   });
   const start = (skipChanged: boolean): void => undo.mutate({ id: restore.id, skipChanged });

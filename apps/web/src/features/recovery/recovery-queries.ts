@@ -48,8 +48,7 @@ export const useApplyRecovery = () => {
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   return useApiMutation({
-    run: (input: { readonly confirm: string; readonly acceptLoss: boolean }, idempotency) =>
-      recovery.start.mutate(input, idempotency),
+    run: recovery.start.mutate,
     onSettled: () => queryClient.invalidateQueries(trpc.recovery.status.queryFilter()),
   });
 };

@@ -1,24 +1,24 @@
-import type { RecoveryPlanOutput, RecoveryStatus, Recovery, Survivor } from '@quorate/core/api/recovery';
+import type { Recovery, RecoveryPlanOutput, RecoveryStatus, Survivor } from '@quorate/core/api/recovery';
 import { useQuery } from '@tanstack/react-query';
+import { CircleCheck, LoaderCircle } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
+import { memberLabel } from '../../components/member-label';
 import type { CurrentUser } from '../../components/page-context';
+import { PageLink } from '../../components/page-link';
+import { TimeText } from '../../components/time-text';
 import { WizardStep } from '../../components/wizard-step';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
+import { capitalizeSentence, formatCount } from '../../lib/format';
+import { Fact } from '../../ui/fact';
+import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
-import { type RecoveryStage, describeSurvivor } from './describe-recovery';
+import { StatusLabel } from '../../ui/status-label';
+import { describeSurvivor, type RecoveryStage } from './describe-recovery';
 import { RecoveryConfirm } from './recovery-confirm';
 import { ConfirmedLosses, RecoveryLosses } from './recovery-losses';
 import { recoveryPlanQuery } from './recovery-queries';
-import { CircleCheck, LoaderCircle } from 'lucide-react';
-import { TimeText } from '../../components/time-text';
-import { capitalizeSentence, formatCount } from '../../lib/format';
-import { PageLink } from '../../components/page-link';
-import { Fact } from '../../ui/fact';
-import { Notice } from '../../ui/notice';
-import { memberLabel } from '../../components/member-label';
-import { StatusLabel } from '../../ui/status-label';
 
 type RecoveryProgressProps = { readonly recovery: Recovery; readonly name: string; readonly isUnreachable: boolean };
 

@@ -36,8 +36,7 @@ export const RestoreDialog = ({ name, onClose, onRequested }: RestoreDialogProps
   const planQuery = useQuery(restorePlanQuery(trpc, name));
   const plan = planQuery.isFetching || planQuery.isError ? null : (planQuery.data ?? null);
   const mutation = useApiMutation({
-    run: (input: { readonly name: string; readonly confirm: string; readonly accept?: boolean }, idempotency) =>
-      api.restore.start.mutate(input, idempotency),
+    run: api.restore.start.mutate,
     onSuccess: ({ id }) => {
       restoreMarkerStorage.write({ id, name });
       invalidateRestoreStatus(queryClient, trpc);

@@ -39,7 +39,7 @@ export const ScheduleDialog = ({ existing, disabledReason, onClose, onDone }: Sc
   const queryClient = useQueryClient();
   const trpc = useTRPC();
   const saveMutation = useApiMutation({
-    run: (input: ScheduleRequest, idempotency) => schedules.put.mutate(input, idempotency),
+    run: schedules.put.mutate,
     onSettled: () => void queryClient.invalidateQueries(trpc.schedules.pathFilter()),
   });
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;

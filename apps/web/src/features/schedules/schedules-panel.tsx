@@ -3,18 +3,18 @@ import { useInfiniteQuery } from '@tanstack/react-query';
 import { CalendarClock, CalendarPlus } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
-import { formatListCount, ListSearch, NothingFound, useSearch, searchInput } from '../../components/list-search';
+import { formatListCount, ListSearch, NothingFound, searchInput, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
-import { useTRPC, type Trpc } from '../../lib/api-context';
+import { type Trpc, useTRPC } from '../../lib/api-context';
 import { formatList, formatPlural } from '../../lib/format';
+import { LIVE, PAGINATED } from '../../lib/query-options';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { type ScheduleAction, ScheduleItem } from './schedule-item';
-import { LIVE, PAGINATED } from '../../lib/query-options';
 
 const PAGE_SIZE = 200;
 

@@ -1,21 +1,21 @@
 import { useEffect, useState } from 'react';
+import { FailureNotice } from '../../components/failure-notice';
+import { FormText } from '../../components/form/fields';
+import { Form } from '../../components/form/form';
 import type { SessionUser } from '../../lib/session/session';
-import { useSessionState, useSession } from '../../lib/session/session-context';
+import { useSession, useSessionState } from '../../lib/session/session-context';
+import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
+import { NewPasswordFields } from './new-password-fields';
 import { readOidcCallbackUrl, saveCallbackUrl } from './oidc-callback';
 import { OidcIdentityPanel } from './oidc-identity-panel';
 import { OwnSessionsPanel } from './own-sessions-panel';
 import { PasskeysPanel } from './passkeys-panel';
 import { SshKeysPanel } from './ssh-keys-panel';
 import { type TwoFactorAction, TwoFactorDialog } from './two-factor-dialog';
-import { FailureNotice } from '../../components/failure-notice';
-import { FormText } from '../../components/form/fields';
-import { Form } from '../../components/form/form';
-import { useApiMutation } from '../../lib/use-api-mutation';
-import { NewPasswordFields } from './new-password-fields';
 import { usePasswordForm } from './use-password-form';
 
 type PasswordPanelProps = { readonly user: SessionUser; readonly disabledReason: string | null };
@@ -130,8 +130,7 @@ const PasswordPanel = ({ user, disabledReason }: PasswordPanelProps) => {
   const session = useSession();
   const { form, control } = usePasswordForm(user.userName);
   const mutation = useApiMutation({
-    run: (input: { current: string; next: string }, idempotency) =>
-      session.api.account.changePassword.mutate(input, idempotency),
+    run: session.api.account.changePassword.mutate,
     onSuccess: () => form.reset(),
   });
   return (

@@ -28,7 +28,7 @@ export const IdentityDialog = ({ action, user, provider, onClose }: IdentityDial
     toInput: (values) => values,
   });
   const startLink = useApiMutation({
-    run: (input: { password: string }, idempotency) => account.beginIdentityLink.mutate(input, idempotency),
+    run: account.beginIdentityLink.mutate,
     onSuccess: ({ url, ticket }) => {
       saveTicket(ticket);
       location.assign(url);

@@ -26,7 +26,7 @@ export const OwnSessionsPanel = ({ disabledReason }: { readonly disabledReason: 
   const query = useQuery(trpc.access.sessions.list.queryOptions({ all: false }));
   const [revokingId, setRevokingId] = useState<string | null>(null);
   const revoke = useApiMutation({
-    run: (input: { id: string }, idempotency) => session.api.access.sessions.revoke.mutate(input, idempotency),
+    run: session.api.access.sessions.revoke.mutate,
     onSettled: () => queryClient.invalidateQueries(trpc.access.sessions.pathFilter()),
   });
   const signOutEverywhere = useApiMutation({ run: () => session.end(true) });

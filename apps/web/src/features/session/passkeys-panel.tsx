@@ -217,7 +217,7 @@ const RemoveDialog = ({
     toInput: ({ password }) => ({ id: passkey.id, password }),
   });
   const remove = useApiMutation({
-    run: (input: { id: string; password: string }, idempotency) => passkeys.remove.mutate(input, idempotency),
+    run: passkeys.remove.mutate,
     onSuccess: onClose,
     onSettled: useInvalidatePasskeys(),
   });

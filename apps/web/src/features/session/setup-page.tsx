@@ -1,24 +1,24 @@
+import { SetupInputSchema } from '@quorate/core/api/session';
+import { SetupJoinInputSchema } from '@quorate/core/api/setup';
 import { useCallback, useEffect, useState } from 'react';
 import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';
-import type { ApiFailure } from '../../lib/api-failure';
-import { takeFragment } from '../../lib/session/url-fragment';
-import { type Segment, Segmented } from '../../ui/segmented';
-import { GateScreen } from './gate-screen';
-import { type SetupOperation, SetupProgress, type SetupOperationProps, useStartOperation } from './setup-progress';
-import { SetupRecoverForm } from './setup-recover-form';
-import { SetupInputSchema } from '@quorate/core/api/session';
+import { AdvancedOptions } from '../../components/form/advanced-options';
 import { FormText, FormTextArea } from '../../components/form/fields';
+import { toOptional } from '../../components/form/form-rules';
 import { useApiForm } from '../../components/form/use-api-form';
+import type { ApiFailure } from '../../lib/api-failure';
 import { useSession } from '../../lib/session/session-context';
+import { takeFragment } from '../../lib/session/url-fragment';
 import { useSubmit } from '../../lib/use-submit';
 import { Button } from '../../ui/button';
+import { type Segment, Segmented } from '../../ui/segmented';
 import { GateForm } from './gate-form';
+import { GateScreen } from './gate-screen';
 import { checkNewPassword, NewPasswordFields } from './new-password-fields';
+import { type SetupOperation, type SetupOperationProps, SetupProgress, useStartOperation } from './setup-progress';
+import { SetupRecoverForm } from './setup-recover-form';
 import { checkSetupSecret, SetupSecretField, type SetupSecretProps } from './setup-secret-field';
-import { SetupJoinInputSchema } from '@quorate/core/api/setup';
-import { AdvancedOptions } from '../../components/form/advanced-options';
-import { toOptional } from '../../components/form/form-rules';
 
 const CHOICES = [
   { value: 'create', label: 'Create a cluster' },

@@ -1,15 +1,15 @@
-import type * as z from 'zod';
 import { toClientError } from '@quorate/client/client-error';
-import { type EndSessionOutput, type SignInOptions, SignInInputSchema } from '@quorate/core/api/session';
+import { type EndSessionOutput, SignInInputSchema, type SignInOptions } from '@quorate/core/api/session';
 import { ExternalLink } from 'lucide-react';
 import { useEffect, useState } from 'react';
+import type * as z from 'zod';
 import { DocumentLink } from '../../components/document-link';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { useApiForm } from '../../components/form/use-api-form';
 import { type ApiFailure, isOutcomeUnknown, toApiFailure } from '../../lib/api-failure';
 import { pagePath } from '../../lib/navigate';
-import { restoreMarkerStorage, type RestoreMarker } from '../../lib/restore-marker';
+import { type RestoreMarker, restoreMarkerStorage } from '../../lib/restore-marker';
 import type { Session } from '../../lib/session/session';
 import { useSession, useSessionState } from '../../lib/session/session-context';
 import { useSubmit } from '../../lib/use-submit';

@@ -49,16 +49,16 @@ export const TwoFactorDialog = ({ action, userName, onClose }: TwoFactorDialogPr
   /** Refreshes the session, whose copy of the user is otherwise updated only at the next renewal. */
   const refresh = async (): Promise<void> => session.accept(await sessionApi.refresh.mutate());
   const enable = useApiMutation({
-    run: (input: { password: string }, idempotency) => account.enableTwoFactor.mutate(input, idempotency),
+    run: account.enableTwoFactor.mutate,
   });
   const confirm = useApiMutation({
-    run: (input: { code: string }, idempotency) => account.confirmTwoFactor.mutate(input, idempotency),
+    run: account.confirmTwoFactor.mutate,
   });
   const regenerateCodes = useApiMutation({
-    run: (input: { password: string }, idempotency) => account.newRecoveryCodes.mutate(input, idempotency),
+    run: account.newRecoveryCodes.mutate,
   });
   const remove = useApiMutation({
-    run: (input: { password: string }, idempotency) => account.disableTwoFactor.mutate(input, idempotency),
+    run: account.disableTwoFactor.mutate,
   });
   const mutations = { enable, codes: regenerateCodes } as const;
   const codes = confirm.data?.recoveryCodes ?? regenerateCodes.data?.recoveryCodes ?? null;

@@ -82,7 +82,7 @@ export const SettingsDialog = ({
     toInput: (draft: Draft) => toInput(section, draft),
   });
   const update = useApiMutation({
-    run: (input: Input, idempotency) => api.settings.update.mutate(input, idempotency),
+    run: api.settings.update.mutate,
     onSuccess: onClose,
     onSettled: () => queryClient.invalidateQueries(trpc.settings.pathFilter()),
   });

@@ -1,13 +1,13 @@
-import { usePageContext } from '../../components/page-context';
-import { PageSection } from '../../components/page-section';
-import { ClusterSettingsPanel } from './cluster-settings-panel';
-import { DownloadsPanel } from './downloads-panel';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { ExternalLink } from 'lucide-react';
 import { Help } from '../../components/help';
+import { usePageContext } from '../../components/page-context';
+import { PageSection } from '../../components/page-section';
 import { toHref } from '../../lib/navigate';
 import { CopyBlock } from '../../ui/copy-block';
 import { Panel } from '../../ui/panel';
+import { ClusterSettingsPanel } from './cluster-settings-panel';
+import { DownloadsPanel } from './downloads-panel';
 import { prometheusSnippet } from './prometheus-snippet';
 
 /** The cluster settings, the downloads and the endpoints for automation. */

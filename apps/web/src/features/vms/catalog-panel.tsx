@@ -8,6 +8,7 @@ import {
   SetCatalogInputSchema,
 } from '@quorate/core/api/image-catalogs';
 import type { ImageTask } from '@quorate/core/api/images';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { Library, Plus, Trash2 } from 'lucide-react';
 import { useState } from 'react';
 import { ComputeFailure, JobNotice, RowButton } from '../../components/compute-components';
@@ -187,13 +188,8 @@ const formatCustomImages = (catalog: Catalog | undefined): string => {
 };
 
 /** Parses the list of images, which the form then validates. Returns null if the text is not JSON. */
-const parseImages = (text: string): SetCatalogInput['images'] | null => {
-  try {
-    return JSON.parse(text.trim() || '[]');
-  } catch {
-    return null;
-  }
-};
+const parseImages = (text: string): SetCatalogInput['images'] | null =>
+  tryOrNull(() => JSON.parse(text.trim() || '[]'));
 
 type CatalogDialogProps = {
   /** The catalog to edit. Without it, the dialog adds a catalog whose name is not in `names`. */
@@ -210,7 +206,7 @@ const CatalogDialog = ({ catalog, names = [], onClose }: CatalogDialogProps) => 
     toInput: ({ name, url, images }) => ({ name, url: url.trim(), images: parseImages(images) ?? [] }),
   });
   const save = useComputeMutation({
-    run: (input: SetCatalogInput, idempotency) => api.imageCatalogs.set.mutate(input, idempotency),
+    run: api.imageCatalogs.set.mutate,
     onSuccess: onClose,
   });
   const nameProblem = names.includes(values.name) ? `A catalog named ${values.name} already exists.` : null;

@@ -43,7 +43,7 @@ export const CloudInitDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
     toInput,
   });
   const save = useComputeMutation({
-    run: (input: ReturnType<typeof toInput>, idempotency) => api.vms.setCloudInit.mutate(input, idempotency),
+    run: api.vms.setCloudInit.mutate,
     onSuccess: onClose,
     gcTime: 0,
   });

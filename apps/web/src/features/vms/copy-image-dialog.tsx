@@ -1,4 +1,4 @@
-import { type CopyImageInput, CopyImageInputSchema, type ImageTask } from '@quorate/core/api/images';
+import { CopyImageInputSchema, type ImageTask } from '@quorate/core/api/images';
 import { Copy } from 'lucide-react';
 import { FormSelect } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -29,7 +29,7 @@ export const CopyImageDialog = ({ name, onStarted, onClose }: CopyImageDialogPro
     toInput: ({ node, pool }) => ({ name, node, pool }),
   });
   const copy = useComputeMutation({
-    run: (input: CopyImageInput, idempotency) => api.images.copy.mutate(input, idempotency),
+    run: api.images.copy.mutate,
     onSuccess: onStarted,
   });
   const pools = new Set([DEFAULT_POOL, ...(findResource(nodes, values.node)?.status.pools ?? [])]);

@@ -3,7 +3,6 @@ import { type Downtime, isDowntime, isMethodAccepted } from '@quorate/core/vms/d
 import { useQuery } from '@tanstack/react-query';
 import { ArrowRightLeft } from 'lucide-react';
 import { useState } from 'react';
-import type * as z from 'zod';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -37,7 +36,7 @@ export const MigrateDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClo
     messages: { mibPerSecond: 'Enter at least 1 MiB/s, or leave the field empty.' },
   });
   const migrate = useComputeMutation({
-    run: (input: z.input<typeof MigrateVmInputSchema>, idempotency) => api.vms.migrate.mutate(input, idempotency),
+    run: api.vms.migrate.mutate,
     onSuccess: onClose,
   });
   const { data: plan, error } = useQuery(

@@ -1,4 +1,4 @@
-import { type CreateImageInput, imageKind } from '@quorate/core/api/images';
+import { imageKind } from '@quorate/core/api/images';
 import type { Vm } from '@quorate/core/api/vms';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { toFullName } from '@quorate/core/resources/names';
@@ -21,7 +21,7 @@ export const SaveImageDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
     toInput: ({ name, disk }) => ({ metadata: { name }, spec: { vm: vm.metadata.fullName, disk: Number(disk) } }),
   });
   const save = useComputeMutation({
-    run: (input: CreateImageInput, idempotency) => api.images.create.mutate(input, idempotency),
+    run: api.images.create.mutate,
     onSuccess: ({ jobId }) => navigate(`/jobs?id=${jobId}`),
   });
   const disks = listVmDisks(vm)

@@ -1,5 +1,6 @@
 /** The actions on a VM, shared by the list of VMs and the page of one VM. */
 import type { Vm } from '@quorate/core/api/vms';
+import { useQuery, useQueryClient } from '@tanstack/react-query';
 import {
   Archive,
   ArrowRightLeft,
@@ -36,7 +37,10 @@ import { useYamlView } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { ProjectScope, useIsMember, useProjects } from '../../lib/project-context';
+import { requestWarningsQuery, setRequestWarnings } from '../../lib/request-warnings';
 import type { MenuAction } from '../../ui/action-menu';
+import { Button } from '../../ui/button';
+import { Notice } from '../../ui/notice';
 import { CreateBackupDialog } from './backups/backup-dialogs';
 import { CloudInitDialog } from './cloud-init-dialog';
 import { getBlockedReason, isOff } from './describe-vm';
@@ -46,10 +50,6 @@ import { CloneDialog, DeleteDialog, ResizeDiskDialog, SnapshotDialog } from './v
 import { MoveDialog, RenameDialog } from './vm-move-dialogs';
 import { PowerOffDialog, RebootDialog, ResetDialog, ShutdownDialog } from './vm-power-dialogs';
 import { AddNicDialog, HaDialog, SettingsDialog, SizeDialog, VmLabelsDialog } from './vm-value-dialogs';
-import { useQuery, useQueryClient } from '@tanstack/react-query';
-import { requestWarningsQuery, setRequestWarnings } from '../../lib/request-warnings';
-import { Button } from '../../ui/button';
-import { Notice } from '../../ui/notice';
 
 const DIALOGS = {
   shutdown: ShutdownDialog,

@@ -2,7 +2,6 @@ import { UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
 import { PASSTHROUGH_LIMITS } from '@quorate/core/placement/device-assignment';
 import { Plus, Unplug } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
-import type * as z from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormSelect } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -81,7 +80,7 @@ const AddDeviceDialog = ({ vm, options, onClose }: Props & { readonly options: r
     fields: { devices: 'device' },
   });
   const add = useComputeMutation({
-    run: (input: z.input<typeof UpdateVmInputSchema>, idempotency) => api.vms.update.mutate(input, idempotency),
+    run: api.vms.update.mutate,
     onSuccess: onClose,
   });
   return (

@@ -33,7 +33,7 @@ export const CloneDialog = ({ vm, onClose }: Props) => {
     toInput: (options) => ({ name, ...options }),
   });
   const clone = useComputeMutation({
-    run: (input: z.input<typeof CloneVmInputSchema>, idempotency) => api.vms.clone.mutate(input, idempotency),
+    run: api.vms.clone.mutate,
     onSuccess: (_task, { as }) => navigate(vmPagePath(toFullName(as, vm.metadata.project))),
   });
   return (

@@ -6,7 +6,6 @@ import type { ListedDisk } from '@quorate/core/descriptions/vm-disks';
 import { FIRST_DISK_SLOT } from '@quorate/core/vms/vm-disks';
 import { Disc3, Play, Plus, Save, Trash2, Unplug } from 'lucide-react';
 import { useState } from 'react';
-import type * as z from 'zod';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -69,7 +68,7 @@ export const AddDiskDialog = ({ vm, onClose }: Props) => {
     messages: { gib: DISK_MESSAGE },
   });
   const add = useComputeMutation({
-    run: (input: z.input<typeof AddVmDiskInputSchema>, idempotency) => api.vms.addDisk.mutate(input, idempotency),
+    run: api.vms.addDisk.mutate,
     onSuccess: onClose,
   });
   return (
@@ -142,7 +141,7 @@ export const EditDiskDialog = ({
     messages: { mibPerSecond: 'Enter at least 1 MiB/s, or leave the field empty.' },
   });
   const edit = useComputeMutation({
-    run: (input: z.input<typeof EditVmDiskInputSchema>, idempotency) => api.vms.editDisk.mutate(input, idempotency),
+    run: api.vms.editDisk.mutate,
     onSuccess: onClose,
   });
   return (
@@ -235,7 +234,7 @@ export const ChangeCdDialog = ({ vm, drive, onClose }: Props & { readonly drive:
     fields: { [drive]: 'image' },
   });
   const edit = useComputeMutation({
-    run: (input: z.input<typeof UpdateVmInputSchema>, idempotency) => api.vms.update.mutate(input, idempotency),
+    run: api.vms.update.mutate,
     onSuccess: onClose,
   });
   return (
@@ -267,7 +266,7 @@ export const BootIsoDialog = ({ vm, onClose }: Props) => {
     messages: { bootIso: 'Select an ISO image.' },
   });
   const start = useComputeMutation({
-    run: (input: z.input<typeof StartVmInputSchema>, idempotency) => api.vms.start.mutate(input, idempotency),
+    run: api.vms.start.mutate,
     onSuccess: onClose,
   });
   return (

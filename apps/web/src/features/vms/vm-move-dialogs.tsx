@@ -3,7 +3,6 @@
 import {
   type MoveVmInput,
   PlanVmMoveInputSchema,
-  type RenameVmInput,
   RenameVmInputSchema,
   type VmMovePlan,
 } from '@quorate/core/api/vm-move';
@@ -48,7 +47,7 @@ export const RenameDialog = ({ vm: { metadata }, onClose }: Props) => {
     toInput: ({ newName }) => ({ name: metadata.fullName, newName }),
   });
   const rename = useComputeMutation({
-    run: (input: RenameVmInput, idempotency) => api.vms.rename.mutate(input, idempotency),
+    run: api.vms.rename.mutate,
     onSuccess: (change, { name }) => {
       onClose();
       followNewName(name, change.name);
@@ -95,7 +94,7 @@ export const MoveDialog = ({ vm, onClose }: Props) => {
   const options = projects.filter((name) => name !== vm.metadata.project).map((name) => ({ value: name, label: name }));
   const description = `The members of project ${vm.metadata.project} lose access to the VM. The VM keeps its ID, disks and host.`;
   const move = useComputeMutation({
-    run: (input: MoveVmInput, idempotency) => api.vms.move.mutate(input, idempotency),
+    run: api.vms.move.mutate,
     onSuccess: (change, { name }) => {
       onClose();
       followNewName(name, change.name);

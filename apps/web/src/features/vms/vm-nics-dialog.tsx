@@ -1,4 +1,4 @@
-import { type UpdateVmInput, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
+import { UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
 import { Pencil, Save } from 'lucide-react';
 import { useState } from 'react';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -34,7 +34,7 @@ const NicsDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => 
     toInput: ({ nics }) => toUpdateInput(vm, { spec: { nics: toNicRequests(nics) } }),
   });
   const edit = useComputeMutation({
-    run: (input: UpdateVmInput, idempotency) => api.vms.update.mutate(input, idempotency),
+    run: api.vms.update.mutate,
     onSuccess: onClose,
   });
   return (

@@ -3,22 +3,22 @@
 import type { Vm } from '@quorate/core/api/vms';
 import { toBytes } from '@quorate/core/resources/size';
 import { describeFailedJob, describeRunningJob } from '@quorate/core/tasks/job-titles';
+import { describeImportResult, type VmImportState } from '@quorate/core/vms/import-confirmation';
 import { listPendingChanges, type PendingChange } from '@quorate/core/vms/pending-changes';
 import { findRestartProblem, findUnmetSpec } from '@quorate/core/vms/unmet-spec';
 import { hasProcess, isProcessState } from '@quorate/core/vms/vm';
 import { formatVmSetting } from '@quorate/core/vms/vm-settings';
-import { Clock, LoaderCircle, Check } from 'lucide-react';
+import { Check, Clock, LoaderCircle } from 'lucide-react';
+import { useState } from 'react';
 import { JobFailure, JobNotice } from '../../components/compute-components';
+import { ConfirmDialog } from '../../components/confirm-dialog';
 import { Help } from '../../components/help';
 import { capitalizeSentence, formatBytes } from '../../lib/format';
+import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { RestoreNotice } from './backups/restore-notice';
 import { describeUnreachableVm, VM_STATE_DISPLAY } from './describe-vm';
 import { ActionButton, type VmPanelProps } from './vm-values';
-import { describeImportResult, type VmImportState } from '@quorate/core/vms/import-confirmation';
-import { useState } from 'react';
-import { ConfirmDialog } from '../../components/confirm-dialog';
-import { Button } from '../../ui/button';
 
 const UnmetSpecNotice = ({ vm, actions }: VmPanelProps) => {
   const unmet = findUnmetSpec(vm.status);

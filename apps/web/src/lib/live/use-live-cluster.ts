@@ -1,9 +1,9 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useReducer } from 'react';
-import { useApi, useServing, useTRPC, type Trpc } from '../api-context';
+import { type Trpc, useApi, useServing, useTRPC } from '../api-context';
 import { type ApiFailure, toApiFailure } from '../api-failure';
-import { type Connection, initialConnection, nextConnection, isStreaming } from './connection';
+import { type Connection, initialConnection, isStreaming, nextConnection } from './connection';
 import { fingerprintStatus } from './status-fingerprint';
 
 /** The polling interval while the live stream is down. */

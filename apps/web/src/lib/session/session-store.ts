@@ -1,3 +1,5 @@
+import { tryOrNull } from '@quorate/core/errors/attempt';
+
 /**
  * Stores the session data that survives a reload. The tab's storage holds the session transfer code (single use, valid
  * for ten minutes) or a pasted API token. The browser's storage holds the replica URLs, which are not secret. The
@@ -36,13 +38,7 @@ export const createSessionStore = (tabStorage: () => Storage, browserStorage: ()
   setReplicas: (urls) => write(browserStorage, REPLICAS_KEY, urls.join(' ')),
 });
 
-const read = (storage: () => Storage, key: string): string | null => {
-  try {
-    return storage().getItem(key);
-  } catch {
-    return null;
-  }
-};
+const read = (storage: () => Storage, key: string): string | null => tryOrNull(() => storage().getItem(key));
 
 const write = (storage: () => Storage, key: string, value: string | null): void => {
   try {

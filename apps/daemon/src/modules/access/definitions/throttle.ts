@@ -1,5 +1,6 @@
 // The etcd records that count failed sign-in attempts per account and per IP address, for all replicas together.
 
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import * as z from 'zod';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
@@ -100,9 +101,5 @@ const decode = <T>(
   kv: KeyValue | null | undefined,
 ): Stored<T> | null => {
   if (!kv) return null;
-  try {
-    return codec.decode(kv);
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => codec.decode(kv));
 };

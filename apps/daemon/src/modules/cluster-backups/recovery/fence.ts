@@ -18,6 +18,7 @@ import {
   isSameGeneration,
 } from '@quorate/core/cluster-backups/recovery/generation';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { formatTime } from '@quorate/core/text/format';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
@@ -219,9 +220,5 @@ const fenceFile = (dataDir: string): string => join(dataDir, 'newer-generation.j
 /** Reads the fence file. An invalid file is ignored, because the other replicas are asked anyway. */
 const readFence = async (dataDir: string): Promise<Fence | null> => {
   const text = await readFileIfExists(fenceFile(dataDir));
-  try {
-    return text === null ? null : FenceSchema.parse(JSON.parse(text));
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => (text === null ? null : FenceSchema.parse(JSON.parse(text))));
 };

@@ -6,6 +6,7 @@ import { setMaxListeners } from 'node:events';
 import type { OtherMember } from '@quorate/core/cluster-backups/recovery/recovery-plan';
 import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
 import { PeerRecoverySchema } from '@quorate/core/cluster-backups/recovery/wire';
+import { succeeds } from '@quorate/core/errors/attempt';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { systemClock } from '@quorate/kit/clock';
@@ -83,10 +84,7 @@ export const startRecoveryService = (context: RecoveryContext, options: Recovery
     getLocalReport: options.getLocalReport,
     surveyCluster: (signal) => surveyCluster(context, options, signal),
     canReadWithQuorum: (signal) =>
-      context.stores.ca.get({ signal: AbortSignal.any([signal, AbortSignal.timeout(READ_TIMEOUT_MS)]) }).then(
-        () => true,
-        () => false,
-      ),
+      succeeds(context.stores.ca.get({ signal: AbortSignal.any([signal, AbortSignal.timeout(READ_TIMEOUT_MS)]) })),
     order: (url, order, signal) =>
       client().call({
         url,

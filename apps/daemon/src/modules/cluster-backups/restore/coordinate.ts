@@ -10,6 +10,7 @@
 import type { RestoreOperation, RestoreVoter } from '@quorate/core/cluster-backups/restore/operation';
 import type { RestoreOrder, RestoreProgress } from '@quorate/core/cluster-backups/restore/wire';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
+import { succeeds } from '@quorate/core/errors/attempt';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
@@ -170,10 +171,7 @@ const notifyReplicas = async (
   await Promise.all(
     others.map(async ({ name, replicaUrl }) => {
       for (let attemptsLeft = NOTIFY_ATTEMPTS; attemptsLeft > 0; attemptsLeft -= 1) {
-        const isDelivered = await deps.order(replicaUrl, order, signal).then(
-          () => true,
-          () => false,
-        );
+        const isDelivered = await succeeds(deps.order(replicaUrl, order, signal));
         if (isDelivered || signal.aborted) return;
       }
       deps.logger.warn(

@@ -13,6 +13,7 @@ import { type Manifest, ManifestSchema } from '@quorate/core/cluster-backups/sna
 import { manifestFileName, parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { isVerified, type Verification } from '@quorate/core/cluster-backups/snapshots/verification';
 import { toAppError } from '@quorate/core/errors/app-error';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { type Check, type CheckResult, failed, passed, warning } from '@quorate/core/plans/check';
 import { formatTime } from '@quorate/core/text/format';
 import { isStorageVersionTooNew } from '@quorate/etcd/snapshot-version';
@@ -132,11 +133,7 @@ const CONSEQUENCES = [
 /** Reads the manifest next to a snapshot file. Returns null if the manifest is missing or invalid. */
 export const readManifest = async (file: string): Promise<Manifest | null> => {
   const text = await readFileIfExists(join(dirname(file), manifestFileName(basename(file))));
-  try {
-    return text === null ? null : ManifestSchema.parse(JSON.parse(text));
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => (text === null ? null : ManifestSchema.parse(JSON.parse(text))));
 };
 
 /** Returns the voters, all of which must take part in a restore. */

@@ -12,6 +12,7 @@ import {
   RestoreReadinessSchema,
 } from '@quorate/core/cluster-backups/restore/wire';
 import { errorChain } from '@quorate/core/errors/app-error';
+import { succeeds } from '@quorate/core/errors/attempt';
 import { RESTORE_CONTENDER } from '@quorate/core/tasks/exclusion';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { verifyEtcdStarts } from '@quorate/etcd/private-etcd';
@@ -266,11 +267,7 @@ export const createPeerCalls = (client: ServiceContext['client']): PeerCalls => 
     }),
 });
 
-const exists = (file: string): Promise<boolean> =>
-  stat(file).then(
-    () => true,
-    () => false,
-  );
+const exists = (file: string): Promise<boolean> => succeeds(stat(file));
 
 /** Checks the space again, because the safety backup and guests have written since the plan. Decoding checks it too. */
 const requireStagingSpace = async ({ paths }: RestoreModuleContext, file: string): Promise<void> => {

@@ -5,6 +5,7 @@
 
 import { RestoreCountsSchema } from '@quorate/core/cluster-backups/restore/counts';
 import { RestoreRequesterSchema } from '@quorate/core/cluster-backups/restore/operation';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import * as z from 'zod';
@@ -270,10 +271,5 @@ export const isPendingOutcome = (outcome: RestoreOutcome): boolean => TRANSITION
 type VersionedRecord = { readonly outcomeRecord: OutcomeRecord | null; readonly modRevision: bigint };
 
 /** Decodes the outcome record. Returns null if the value does not match the schema. */
-const read = (value: Uint8Array): OutcomeRecord | null => {
-  try {
-    return OutcomeRecordSchema.parse(JSON.parse(new TextDecoder().decode(value)));
-  } catch {
-    return null;
-  }
-};
+const read = (value: Uint8Array): OutcomeRecord | null =>
+  tryOrNull(() => OutcomeRecordSchema.parse(JSON.parse(new TextDecoder().decode(value))));

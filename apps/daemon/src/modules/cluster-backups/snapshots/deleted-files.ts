@@ -16,7 +16,7 @@ import {
 } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { type BackupConfig, DELETED_DIR } from '@quorate/core/config/backup-schema';
 import { tryParseJson } from '@quorate/core/text/json';
-import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
+import { ignoreMissing, readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import { mkdir, readdir, rename, rm, stat } from '@quorate/kit/isolated-fs';
 import { createMutex } from '@quorate/kit/mutex';
@@ -36,20 +36,15 @@ export type DeletedFile = { readonly id: string; readonly path: string; readonly
 
 const ENTRY = /^(\d{1,16})-([a-z]+)-(.+)$/;
 
-const nullIfMissing = (error: unknown): null => {
-  if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;
-  throw error;
-};
-
 /** An entry without a snapshot is left by an interrupted operation, and has the size 0. */
 const readEntries = async (dir: string): Promise<DeletedFile[]> => {
   const entries: DeletedFile[] = [];
-  for (const id of (await readdir(join(dir, DELETED_DIR)).catch(nullIfMissing)) ?? []) {
+  for (const id of (await readdir(join(dir, DELETED_DIR)).catch(ignoreMissing)) ?? []) {
     const [, until, reasonText, name = ''] = ENTRY.exec(id) ?? [];
     const reason = DeletionReasonSchema.safeParse(reasonText).data;
     if (reason === undefined || parseSnapshotTime(name) === null) continue;
     const path = join(dir, DELETED_DIR, id);
-    const sizeBytes = (await stat(join(path, name)).catch(nullIfMissing))?.size ?? 0;
+    const sizeBytes = (await stat(join(path, name)).catch(ignoreMissing))?.size ?? 0;
     entries.push({ id, path, copy: { v: 1, name, sizeBytes, reason, untilMs: Number(until) } });
   }
   return entries;
@@ -64,7 +59,7 @@ const moveToEntry = async (dir: string, { name, id }: { readonly name: string; r
   await mkdir(path, { recursive: true, mode: 0o700 });
   // The snapshot moves first, because retention never deletes a snapshot that has no manifest.
   for (const file of [name, verificationFileName(name), manifestFileName(name)])
-    await rename(join(dir, file), join(path, file)).catch(nullIfMissing);
+    await rename(join(dir, file), join(path, file)).catch(ignoreMissing);
   for (const changed of [path, join(dir, DELETED_DIR), dir]) await syncDirectory(changed);
 };
 

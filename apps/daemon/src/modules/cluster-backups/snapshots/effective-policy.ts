@@ -14,6 +14,7 @@ import { guardRetention } from '@quorate/core/cluster-backups/snapshots/guard-re
 import { toPlanningPolicy } from '@quorate/core/cluster-backups/snapshots/planning-policy';
 import { type BackupConfig, CONFIG_ONLY_KEYS } from '@quorate/core/config/backup-schema';
 import { errorChain } from '@quorate/core/errors/app-error';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createFeed } from '@quorate/kit/feed';
 import type { Logger } from '@quorate/kit/logger';
@@ -51,11 +52,7 @@ const memoryFile = (dataDir: string): string => join(dataDir, 'backup-memory.jso
 /** Reads the locally saved policy state. Returns null if the file is missing or invalid. */
 export const readBackupMemory = async (dataDir: string): Promise<BackupMemory | null> => {
   const text = await readFileIfExists(memoryFile(dataDir));
-  try {
-    return text === null ? null : (BackupMemorySchema.safeParse(JSON.parse(text)).data ?? null);
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => (text === null ? null : (BackupMemorySchema.safeParse(JSON.parse(text)).data ?? null)));
 };
 
 /** Atomically saves the policy state in the data directory. */

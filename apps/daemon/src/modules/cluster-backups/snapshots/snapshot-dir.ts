@@ -19,6 +19,7 @@ import {
   withoutKinds,
 } from '@quorate/core/cluster-backups/snapshots/verification';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { formatBytes } from '@quorate/core/text/format';
 import { tryParseJson } from '@quorate/core/text/json';
 import { freeBytes, inspectDisk, nearestDirectory } from '@quorate/host/disk';
@@ -177,11 +178,7 @@ export const readVerifiedKindCounts = async (
 const readSidecar = async <S extends z.ZodType>(path: string, schema: S): Promise<z.output<S> | null> => {
   const text = await readFile(path, 'utf8').catch(nullIfMissing);
   if (text === null) return null;
-  try {
-    return schema.safeParse(JSON.parse(text)).data ?? null;
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => schema.safeParse(JSON.parse(text)).data ?? null);
 };
 
 /** Also treats inaccessible files as missing. Code that reads the snapshot's contents reports those errors. */

@@ -5,6 +5,7 @@
 import { type ChannelRecord, type ChannelTarget, ChannelTargetSchema } from '@quorate/core/alerts/channel';
 import type { PutChannelInput } from '@quorate/core/api/alerts';
 import { AppError } from '@quorate/core/errors/app-error';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import type { SecretCipher } from '@quorate/pki/secret-cipher';
 
 /** Returns the encryption context for the URL and the secret of a channel. */
@@ -92,13 +93,4 @@ const validateChannelInput = ({ kind, from, to, secret }: PutChannelInput, url: 
 
 const throwInvalidInput = (message: string): never => {
   throw new AppError('INVALID_INPUT', { message });
-};
-
-/** Returns null instead of throwing. This lets a user replace a channel that was encrypted with a lost key. */
-const tryOrNull = <T>(read: () => T): T | null => {
-  try {
-    return read();
-  } catch {
-    return null;
-  }
 };

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { type Failure, FailureSchema, type HostJoinState } from '@quorate/core/api/adopt';
 import { MemberNameSchema } from '@quorate/core/cluster/member';
 import type { Config } from '@quorate/core/config/schema';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import * as z from 'zod';
 
@@ -59,11 +60,7 @@ const pushedJoinFile = (dataDir: string): string => join(dataDir, 'pushed-join.j
 export const readPushedJoin = async (dataDir: string): Promise<PushedJoin | null> => {
   const text = await readFileIfExists(pushedJoinFile(dataDir));
   if (text === null) return null;
-  try {
-    return PushedJoinSchema.parse(JSON.parse(text));
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => PushedJoinSchema.parse(JSON.parse(text)));
 };
 
 /** Writes `pushed-join.json` atomically and returns the pushed join. */

@@ -4,6 +4,7 @@
  */
 import type { KvMessage, WatchKvInput } from '@quorate/core/api/kv';
 import { AppError } from '@quorate/core/errors/app-error';
+import { succeeds } from '@quorate/core/errors/attempt';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import type { Clock } from '@quorate/kit/clock';
 import { createMutex } from '@quorate/kit/mutex';
@@ -88,11 +89,7 @@ export const createWatchKeys = ({ store, historyId, hasQuorum, maxAgeMs, clock }
   }
 
   /** On a slow host the periodic read may be late, so a watch asks etcd itself before it reports a lost quorum. */
-  const confirmsRead = (signal: AbortSignal): Promise<boolean> =>
-    store.revision(signal).then(
-      () => true,
-      () => false,
-    );
+  const confirmsRead = (signal: AbortSignal): Promise<boolean> => succeeds(store.revision(signal));
 
   const waitForQuorumLoss = async (signal: AbortSignal): Promise<void> => {
     do await clock.sleep(QUORUM_CHECK_MS, signal);

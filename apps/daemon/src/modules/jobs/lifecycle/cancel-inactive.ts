@@ -2,6 +2,8 @@
  * Applies the cancel request of a job that is not running. The replica that has accepted the request does that, and the
  * primary worker covers a replica that fails.
  */
+
+import { succeeds } from '@quorate/core/errors/attempt';
 import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
@@ -59,8 +61,5 @@ const tryUndo = async ({ kinds }: CancelDeps, { id, record }: FoundJob, signal: 
     hasRun,
   };
   // After a failure, a worker repeats the undo and records its error in the job.
-  return undo(record.payload, run).then(
-    () => true,
-    () => false,
-  );
+  return succeeds(undo(record.payload, run));
 };

@@ -1,5 +1,6 @@
 /** Decides which writes of the job queue count as users' data, and reserves database space for them. */
 import type { EnqueueJob } from '@quorate/core/api/jobs';
+import { succeeds } from '@quorate/core/errors/attempt';
 import { isBuiltInKind } from '@quorate/core/jobs/job-class';
 import { withTimeout } from '@quorate/kit/abort';
 import type { DatabaseSpace } from '../../../platform/database-space';
@@ -22,10 +23,6 @@ export const createSpaceCheck = (space: Pick<DatabaseSpace, 'admit'>) => ({
   },
   /** Waits briefly for space for a worker's results or log lines, and returns whether they fit. */
   admitOutput: async (bytes: number, signal: AbortSignal): Promise<boolean> =>
-    bytes === 0 ||
-    space.admit(bytes, withTimeout(signal, WORKER_WAIT_MS)).then(
-      () => true,
-      () => false,
-    ),
+    bytes === 0 || succeeds(space.admit(bytes, withTimeout(signal, WORKER_WAIT_MS))),
 });
 export type SpaceCheck = ReturnType<typeof createSpaceCheck>;

@@ -5,6 +5,7 @@
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
+import { mismatchError } from '../../../platform/idempotency/mutation';
 import { getRecordKeyKind, type RecordLeases } from '../../../platform/idempotency/retention';
 import type { UnconfirmedAccess } from '../../../platform/rpc/actor';
 import { keys } from '../../../platform/store/keys';
@@ -251,7 +252,7 @@ const readEarlierResults = async (deps: AcceptDeps, groups: Round['groups'], sig
     if (!record) continue;
     const isReused = record.digest !== digest || record.ids.length !== items.length;
     for (const [position, item] of items.entries())
-      item.result = isReused ? reusedKeyError() : { id: record.ids[position] ?? '', created: null };
+      item.result = isReused ? mismatchError() : { id: record.ids[position] ?? '', created: null };
   }
   return records.some((record) => record !== null);
 };
@@ -266,9 +267,6 @@ const readExisting = async (deps: AcceptDeps, { groups, holders }: Round, signal
   for (const [key, id] of found) holders.set(key, id);
   return found.size > 0 || hasEarlierResults;
 };
-
-const reusedKeyError = (): AppError =>
-  new AppError('IDEMPOTENCY_MISMATCH', { message: 'this idempotency key was already used for a different request' });
 
 const conflictError = (): AppError =>
   new AppError('CONFLICT', {

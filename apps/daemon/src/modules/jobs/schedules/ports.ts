@@ -6,9 +6,6 @@ import type { ScheduleRecord } from './store';
 /** A job that is validated but not yet written. */
 export type PreparedJob = Awaited<ReturnType<JobFactory['prepare']>>;
 
-/** The conditions for creating a tick's job, and the operations to write in the same transaction. */
-export type TickGuard = Parameters<PreparedJob['enqueue']>[0];
-
 /** An enqueue request that can include the schedule's encrypted secrets. */
 export type ScheduledJob = EnqueueJob & Pick<ScheduleRecord['job'], 'ciphertext'>;
 

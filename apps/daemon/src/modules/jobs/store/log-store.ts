@@ -3,6 +3,7 @@
  * deleted with the job.
  */
 import type { JobLogLine } from '@quorate/core/api/job-log';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { decodeTime } from '@quorate/core/jobs/job-id';
 import type { KeyValue } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
@@ -110,13 +111,7 @@ export const dropLog = (id: string, lastChunk: KeyValue): Partial<QueueWrite> =>
 
 const firstLineNumber = ({ key }: KeyValue): number => decodeTime(key.slice(key.lastIndexOf('/') + 1));
 
-const decodeChunk = (kv: KeyValue) => {
-  try {
-    return logChunkCodec.decode(kv).value;
-  } catch {
-    return null;
-  }
-};
+const decodeChunk = (kv: KeyValue) => tryOrNull(() => logChunkCodec.decode(kv).value);
 
 const decodeLines = (kv: KeyValue): readonly JobLogLine[] => {
   const chunk = decodeChunk(kv);

@@ -1,5 +1,6 @@
 /** Stores the latest progress of each running job, attached to the lease of the job's worker. */
 
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { getJobSlot, getPageName, idInPage } from '@quorate/core/jobs/job-id';
 import type { Op } from '@quorate/etcd/api';
 import * as z from 'zod';
@@ -67,17 +68,9 @@ export const readProgress = async (
     );
     for (const [index, id] of batch.entries()) {
       const kv = gets[index];
-      const progress = kv ? tryDecode(() => codec.decode(kv).value) : null;
+      const progress = kv ? tryOrNull(() => codec.decode(kv).value) : null;
       if (progress !== null) progressById.set(id, { percent: progress.percent, message: progress.message });
     }
   }
   return progressById;
-};
-
-const tryDecode = <T>(decode: () => T): T | null => {
-  try {
-    return decode();
-  } catch {
-    return null;
-  }
 };

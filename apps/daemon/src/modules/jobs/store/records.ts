@@ -5,6 +5,7 @@
 import { hash } from 'node:crypto';
 import { isTooDeep } from '@quorate/core/api/depth';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { hasCommitPoint } from '@quorate/core/jobs/commit-points';
 import { getEnqueueTimeMs, getJobQueueId } from '@quorate/core/jobs/job-id';
 import {
@@ -126,13 +127,8 @@ export const isRecord = (value: unknown): value is Readonly<Record<string, unkno
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Decodes a value, or returns null if it is missing or unreadable. */
-export const readOrNull = <T>(kv: KeyValue | null | undefined, decode: (kv: KeyValue) => Stored<T>): T | null => {
-  try {
-    return kv == null ? null : decode(kv).value;
-  } catch {
-    return null;
-  }
-};
+export const readOrNull = <T>(kv: KeyValue | null | undefined, decode: (kv: KeyValue) => Stored<T>): T | null =>
+  tryOrNull(() => (kv == null ? null : decode(kv).value));
 
 /** Wraps bytes in a `KeyValue` without revisions, so that they can be passed to a decoder. */
 export const asStored = (key: string, value: Uint8Array): KeyValue => ({

@@ -7,6 +7,7 @@
  * Channels are named after their replica, so restarts do not create new channels.
  */
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import type { JobPhase } from '@quorate/core/jobs/phase';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import { MAX_TXN_OPS } from '@quorate/etcd/arguments';
@@ -156,13 +157,7 @@ const readState = async (etcd: ChannelEtcd, name: string, signal: AbortSignal): 
 /** Returns a channel's counts for one class by phase and byte counter, or null if the record is corrupt. */
 export const parseCounter = (kv: KeyValue): Counter | null => CountSchema.safeParse(safeJson(kv)).data ?? null;
 
-const safeJson = (kv: KeyValue): unknown => {
-  try {
-    return JSON.parse(new TextDecoder().decode(kv.value));
-  } catch {
-    return null;
-  }
-};
+const safeJson = (kv: KeyValue): unknown => tryOrNull(() => JSON.parse(new TextDecoder().decode(kv.value)));
 
 const changedCounts = (state: ChannelState, channel: string, changes: readonly CountChange[]): Map<string, Counter> => {
   const changed = new Map<string, Counter>();

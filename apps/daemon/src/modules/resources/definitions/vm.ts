@@ -144,7 +144,6 @@ export const VmRecordSchema = z.object({
 export type VmRecord = z.infer<typeof VmRecordSchema>;
 /** A VM record with the etcd revision of its last change. */
 export type StoredVm = Pick<Stored<VmRecord>, 'value' | 'modRevision'>;
-export const vmCodec = createCodec(VmRecordSchema);
 
 /** What a node reports about a VM. `changeCount` is absent if a replica wrote the report for a lost node. */
 const VmReportSchema = ListedVmStatusSchema.omit({ id: true })

@@ -4,6 +4,7 @@
  */
 import { gunzipSync } from 'node:zlib';
 import type { Warning } from '@quorate/core/api/warnings';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { findIgnitionConfig, MAX_DECOMPRESSED_BYTES } from '@quorate/qemu/ignition';
 import { asList, asMapping, asText, type Mapping, readYaml } from './document';
 
@@ -51,11 +52,7 @@ const invalid = (problem: string): UserDataContent => ({
 
 const decode = (bytes: Buffer): string | null => {
   if (bytes.toString('hex', 0, 2) !== '1f8b') return bytes.toString();
-  try {
-    return gunzipSync(bytes, { maxOutputLength: MAX_DECOMPRESSED_BYTES }).toString();
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => gunzipSync(bytes, { maxOutputLength: MAX_DECOMPRESSED_BYTES }).toString());
 };
 
 const inspectCloudConfig = (text: string): UserDataContent => {

@@ -1,4 +1,6 @@
 /** Exports VM metrics in the Prometheus text format, from the stored statuses and the latest usage samples. */
+
+import { succeeds } from '@quorate/core/errors/attempt';
 import { withTimeout } from '@quorate/kit/abort';
 import { Counter, Gauge, Registry } from 'prom-client';
 import type { VmsDeps } from './deps';
@@ -38,10 +40,7 @@ const COUNTERS = [
  */
 export const renderVmMetrics = async (deps: VmsDeps): Promise<string> => {
   const [isCurrent] = await Promise.all([
-    readCaches(deps, withTimeout(deps.signal, TIMEOUT_MS)).then(
-      () => true,
-      () => false,
-    ),
+    succeeds(readCaches(deps, withTimeout(deps.signal, TIMEOUT_MS))),
     deps.usage.update(deps.links.connectedNodes(), { waitMs: TIMEOUT_MS, maxAgeMs: MAX_SAMPLE_AGE_MS }),
   ]);
   const registry = new Registry();

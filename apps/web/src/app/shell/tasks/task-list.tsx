@@ -1,16 +1,16 @@
-import { type Task, isTaskOpen } from '@quorate/core/api/tasks';
+import { isTaskOpen, type Task } from '@quorate/core/api/tasks';
 import { CircleAlert, ListChecks, LoaderCircle } from 'lucide-react';
 import { useId, useRef, useState } from 'react';
 import { LINK_CLASSES } from '../../../components/compute-components';
 import { PageLink } from '../../../components/page-link';
-import { formatCount } from '../../../lib/format';
-import { useCurrentUser } from '../../../lib/session/session-context';
-import { Button } from '../../../ui/button';
-import { TaskRow } from './task-row';
 import { useTaskList } from '../../../components/tasks/task-queries';
+import { formatCount } from '../../../lib/format';
 import { useLive } from '../../../lib/live/live-context';
 import { createTextPreference, usePreference } from '../../../lib/preference';
+import { useCurrentUser } from '../../../lib/session/session-context';
+import { Button } from '../../../ui/button';
 import { getFailureKey, isFailed, toJoinTasks } from './task-items';
+import { TaskRow } from './task-row';
 
 const MAX_RECENT = 20;
 const MAX_DISMISSED = 300;

@@ -7,6 +7,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { basename, dirname, join, relative } from 'node:path';
 import type { DnsProvider } from '@quorate/core/api/acme';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { exec } from '@quorate/kit/exec';
 import type { ExternalPass } from '@quorate/kit/external-gate';
@@ -160,9 +161,5 @@ const toOrderError = (
 const findLastProblem = (log: string): z.infer<typeof ProblemSchema> | null => {
   const response = log.slice(log.lastIndexOf('Received response:'));
   const body = /^content-type: application\/problem\+json.*?\n\n(\{.*?\})\s*^\d{4}-/ims.exec(response)?.[1];
-  try {
-    return ProblemSchema.parse(JSON.parse(body ?? ''));
-  } catch {
-    return null;
-  }
+  return tryOrNull(() => ProblemSchema.parse(JSON.parse(body ?? '')));
 };
