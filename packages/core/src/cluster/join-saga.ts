@@ -1,4 +1,4 @@
-// The state machine of a join, and the schemas for its preflight checks and progress.
+// The phases of a join, and the schemas for its preflight checks and progress.
 
 import * as z from 'zod';
 import { CheckSchema } from '../plans/check';
@@ -25,21 +25,6 @@ export const JOIN_PHASES = [
 ] as const;
 export const JoinPhaseSchema = z.enum(JOIN_PHASES);
 export type JoinPhase = z.infer<typeof JoinPhaseSchema>;
-
-/** The phases that can follow each phase. */
-export const joinTransitions = {
-  reserved: ['checked', 'undone'],
-  checked: ['learner-added', 'undone'],
-  'learner-added': ['started', 'catching-up', 'promoted', 'undone'],
-  started: ['catching-up', 'promoted', 'undone'],
-  'catching-up': ['promoted', 'undone'],
-  promoted: [],
-  undone: [],
-} as const satisfies Record<JoinPhase, readonly JoinPhase[]>;
-
-/** Returns true if `to` may follow `from`. Staying in a phase is always allowed, because every step is idempotent. */
-export const canMoveJoin = (from: JoinPhase, to: JoinPhase): boolean =>
-  from === to || (joinTransitions[from] as readonly JoinPhase[]).includes(to);
 
 /**
  * Returns the phases after `from`, up to and including `to`. A join can pass several phases between two reports.

@@ -6,7 +6,6 @@
  * it. When the record is written, the fields are merged back in.
  */
 import type * as z from 'zod';
-import { isRecord } from '../text/json';
 
 const UNKNOWN = Symbol('fields of another version');
 
@@ -31,7 +30,7 @@ export const parseKnownFields = <S extends z.ZodType>(schema: S, raw: unknown): 
 /** Attaches to the parsed `record` the fields of the stored value `raw` that the schema dropped. Mutates `record`. */
 export const attachUnknownFields = (raw: unknown, record: unknown): void => {
   // Mark the top level even if only nested objects have unknown fields, so that writers need only one check.
-  if (attachRecursively(raw, record) && isRecord(record) && record[UNKNOWN] === undefined)
+  if (attachRecursively(raw, record) && isFields(record) && record[UNKNOWN] === undefined)
     Object.assign(record, { [UNKNOWN]: {} });
 };
 
@@ -48,14 +47,14 @@ export const copyUnknownFields = <T extends object>(record: object, copy: T): T 
  * @param known - The result of validating `record` against its schema, if it was validated.
  */
 export const withUnknownFields = (record: unknown, known: unknown = record): unknown =>
-  isRecord(record) && record[UNKNOWN] !== undefined ? mergeRecursively(record, known) : known;
+  isFields(record) && record[UNKNOWN] !== undefined ? mergeRecursively(record, known) : known;
 
 /** Attaches unknown fields recursively. Returns true if there were any. */
 const attachRecursively = (raw: unknown, validated: unknown): boolean => {
   if (raw === validated) return false;
   if (Array.isArray(raw) && Array.isArray(validated))
     return raw.map((item, index) => attachRecursively(item, validated[index])).includes(true);
-  if (!isRecord(raw) || !isRecord(validated)) return false;
+  if (!isFields(raw) || !isFields(validated)) return false;
   // This runs for every record that is read, and few have unknown fields, so the object is allocated lazily.
   let unknown: Record<string, unknown> | null = null;
   let hasNestedUnknown = false;
@@ -72,7 +71,7 @@ const attachRecursively = (raw: unknown, validated: unknown): boolean => {
 const mergeRecursively = (record: unknown, validated: unknown): unknown => {
   if (Array.isArray(record) && Array.isArray(validated))
     return validated.map((item, index) => mergeRecursively(record[index], item));
-  if (!isRecord(record) || !isRecord(validated)) return validated;
+  if (!isFields(record) || !isFields(validated)) return validated;
   return {
     ...record[UNKNOWN],
     ...Object.fromEntries(
@@ -80,3 +79,6 @@ const mergeRecursively = (record: unknown, validated: unknown): unknown => {
     ),
   };
 };
+
+const isFields = (value: unknown): value is Fields =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);

@@ -36,6 +36,7 @@ export const buildChannelRecord = (
   { before, cipher, by, newSecret }: BuildChannelOptions,
 ): ChannelRecord => {
   const { name, kind, severity, quiet } = input;
+  // A user must be able to replace a channel that was encrypted with a lost key.
   const previousTarget = before?.kind === kind ? tryOrNull(() => decryptTarget(before, cipher)) : null;
   const address =
     input.url ??
