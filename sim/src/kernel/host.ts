@@ -32,6 +32,7 @@ export class Host {
   nextPid = 1;
   /** How far the wall clock is ahead of the true time. */
   clockOffsetMs = 0;
+  readonly #cpu = { atMs: 0, busyMs: 0, idleMs: 0, waitMs: 0 };
 
   constructor(name: string, address: string) {
     this.name = name;
@@ -46,6 +47,21 @@ export class Host {
 
   get uptimeMs(): number {
     return world.nowMs - this.bootedAtMs;
+  }
+
+  /** Shares the CPUs among the processes for the time since the last call, and returns the host's totals. */
+  accountCpu(): Readonly<Record<'busyMs' | 'idleMs' | 'waitMs', number>> {
+    const cpu = this.#cpu;
+    const elapsedMs = world.nowMs - cpu.atMs;
+    const processes = [...this.processes.values()];
+    const demand = processes.reduce((sum, process) => sum + process.getCpuDemand(), 0);
+    const granted = Math.min(1, this.cpus / demand);
+    for (const process of processes) process.cpuMs += elapsedMs * granted * process.getCpuDemand();
+    cpu.atMs = world.nowMs;
+    cpu.busyMs += elapsedMs * granted * demand;
+    cpu.idleMs += elapsedMs * (this.cpus - granted * demand);
+    cpu.waitMs += elapsedMs * (1 - granted);
+    return cpu;
   }
 
   /** Adds a file to the system disk, as an installation would. It survives a power cut. */

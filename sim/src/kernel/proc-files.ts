@@ -8,6 +8,12 @@ const procVolume = new Volume('proc');
 
 const HOST_FILES: Readonly<Record<string, (host: Host) => string>> = {
   uptime: ({ uptimeMs }) => `${(Math.floor(uptimeMs / 10) / 100).toFixed(2)} 0.00\n`,
+  stat: (host) => {
+    const { busyMs, idleMs } = host.accountCpu();
+    return `cpu  ${Math.floor(busyMs / 10)} 0 0 ${Math.floor(idleMs / 10)} 0 0 0 0 0 0\n`;
+  },
+  'pressure/cpu': (host) =>
+    `some avg10=0.00 avg60=0.00 avg300=0.00 total=${Math.floor(host.accountCpu().waitMs * 1_000)}\n`,
   cpuinfo: () => 'vendor_id\t: AuthenticAMD\nflags\t\t: svm\n',
   'sys/kernel/random/boot_id': ({ address, bootCount }) =>
     `${String(bootCount).padStart(8, '0')}-0000-4000-8000-${address.replaceAll('.', '').padStart(12, '0')}\n`,
@@ -16,8 +22,8 @@ const HOST_FILES: Readonly<Record<string, (host: Host) => string>> = {
 const PROCESS_FILES: Readonly<Record<string, (process: Process) => string>> = {
   cmdline: ({ argv }) => `${argv.join('\0')}\0`,
   comm: ({ name }) => `${name.slice(0, 15)}\n`,
-  stat: ({ pid, name, host, startedAtMs }) =>
-    `${pid} (${name.slice(0, 15)}) S ${'0 '.repeat(18)}${Math.floor((startedAtMs - host.bootedAtMs) / 10)} 0 0\n`,
+  stat: ({ pid, name, host, startedAtMs, cpuMs }) =>
+    `${pid} (${name.slice(0, 15)}) S ${'0 '.repeat(10)}${Math.floor(cpuMs / 10)} ${'0 '.repeat(7)}${Math.floor((startedAtMs - host.bootedAtMs) / 10)} 0 0\n`,
   status: ({ name }) => `Name:\t${name}\nState:\tS (sleeping)\nVmRSS:\t65536 kB\nThreads:\t1\n`,
   // All mounts have one device number. Otherwise the product would access them through helper processes.
   mountinfo: ({ host }) =>

@@ -41,6 +41,9 @@ export class Process {
   readonly stopHandlers = new Set<(isStopped: boolean) => void>();
   /** A signal without a handler terminates the process. */
   readonly signalHandlers = new Map<NodeJS.Signals, () => void>();
+  /** Returns how many CPUs the process would keep busy. Only the counters in /proc depend on it. */
+  getCpuDemand = (): number => 0;
+  cpuMs = 0;
   stdin: Readable = new PassThrough().end();
   stdout = NO_OUTPUT;
   stderr = NO_OUTPUT;

@@ -80,7 +80,7 @@ export const vmExplainCommand: CommandFactory = (run) =>
 export const rebalanceCommand: CommandFactory = (run) =>
   defineCommand(
     'rebalance',
-    'Live-migrate VMs to fix violated placement rules and to even out the allocated memory of the hosts. Shows the plan and asks for confirmation first.',
+    'Live-migrate VMs to fix violated placement rules and to even out the load of the hosts. Shows the plan and asks for confirmation first.',
     ['quorate cluster rebalance --dry-run', 'quorate cluster rebalance --parallel 4 --yes'],
   )
     .option('--dry-run', 'show the plan without migrating any VM')

@@ -1,5 +1,10 @@
 /** Formats the output of `vm show --placement`, `host maintenance --vms-only`, `cluster rebalance` and `cluster simulate`. */
-import type { ExplainVmOutput, NodeVerdict, PlanRebalanceOutput } from '@quorate/core/api/placement';
+import {
+  describeBalancing,
+  type ExplainVmOutput,
+  type NodeVerdict,
+  type PlanRebalanceOutput,
+} from '@quorate/core/api/placement';
 import type { NodeFailure, VmFailureOutcome } from '@quorate/core/placement/placement-reports';
 import type { PlannedMigration } from '@quorate/core/vms/downtime';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
@@ -46,7 +51,6 @@ export const formatRebalancePlan = (plan: PlanRebalanceOutput, display: DisplayO
       { title: 'TO', cell: ({ to }) => to },
       { title: 'METHOD', cell: ({ method }) => method },
       { title: 'MEMORY', cell: ({ memoryBytes }) => formatBytes(memoryBytes), align: 'right' },
-      { title: 'REASON', cell: ({ reason }) => reason },
     ],
     plan.migrations,
     display,
@@ -60,8 +64,9 @@ export const formatRebalancePlan = (plan: PlanRebalanceOutput, display: DisplayO
     plan.nodes,
     display,
   );
+  const causes = plan.migrations.map(({ name, reason }) => `${name}: ${sanitizeLine(reason)}\n`).join('');
   const sections =
-    plan.migrations.length === 0 ? ['No migration would improve the placement of the VMs.\n'] : [migrations, nodes];
+    causes === '' ? ['No migration would improve the placement of the VMs.\n'] : [migrations, causes, nodes];
   const reasons = formatReasons(plan.migrations.map((migration) => ({ ...migration, reason: migration.methodReason })));
   if (reasons !== '') sections.push(reasons);
   if (plan.skipped.length > 0)
@@ -73,7 +78,7 @@ export const formatRebalancePlan = (plan: PlanRebalanceOutput, display: DisplayO
   );
   if (violations.length > 0) sections.push(violations.join(''));
   if (plan.isTruncated) sections.push('The plan has reached its limit. Run the command again afterward to continue.\n');
-  return sections.join('\n');
+  return [...sections, `${sanitizeLine(describeBalancing(plan.balancing))}\n`].join('\n');
 };
 
 /** Formats the effect of a simulated failure on the VMs. Returns an empty string if no node and no VM is affected. */

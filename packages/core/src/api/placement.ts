@@ -1,6 +1,7 @@
 /** API schemas for explaining a VM's placement, planning a rebalance and simulating node failures. */
 import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { BALANCING_MODES } from '../config/cluster-settings';
 import { RebalancePlanSchema } from '../placement/placement-reports';
 import { PlannedMigrationSchema } from '../vms/downtime';
 
@@ -39,8 +40,22 @@ export const PlanRebalanceOutputSchema = RebalancePlanSchema.extend({
   ),
   /** The migrations that were left out, because they would cause downtime or would fail. */
   skipped: z.array(PlannedMigrationSchema),
+  balancing: z.object({
+    mode: z.enum(BALANCING_MODES).describe('The setting `vms.balancing`.'),
+    obstacle: z.string().nullable().describe('Why automatic balancing is waiting, or null.'),
+  }),
 });
 export type PlanRebalanceOutput = z.infer<typeof PlanRebalanceOutputSchema>;
+export type BalancingMode = PlanRebalanceOutput['balancing']['mode'];
+
+const BALANCING_TEXTS = {
+  automatic: 'Quorate balances HA VMs automatically.',
+  suggest: 'Quorate suggests migrations, but does not start them.',
+  off: 'Automatic balancing is off.',
+} as const satisfies Record<BalancingMode, string>;
+
+export const describeBalancing = ({ mode, obstacle }: PlanRebalanceOutput['balancing']): string =>
+  `${BALANCING_TEXTS[mode]}${obstacle === null ? '' : ` It is waiting, because ${obstacle}.`}`;
 
 export const SimulateNodeFailureInputSchema = z.object({
   nodes: z.array(MemberNameSchema).max(64).default([]).describe('Names of the nodes to simulate as down.'),

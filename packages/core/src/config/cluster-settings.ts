@@ -4,10 +4,13 @@
  */
 import * as z from 'zod';
 
+export const BALANCING_MODES = ['automatic', 'suggest', 'off'] as const;
+
 /** The cluster settings, in the sections in which the dashboard edits them. */
 export const SETTING_SECTIONS = [
   { title: 'Virtual IP', keys: ['virtual_ip.address', 'virtual_ip.interface', 'virtual_ip.load_balanced'] },
   { title: 'Failover', keys: ['node.lease', 'node.heartbeat', 'workers.lease'] },
+  { title: 'VM balancing', keys: ['vms.balancing'] },
   {
     title: 'Single sign-on (OIDC)',
     keys: [
@@ -59,6 +62,7 @@ export const SCOPED_SETTING_KEYS: readonly string[] = [
   'node.lease',
   'node.heartbeat',
   'workers.lease',
+  'vms.balancing',
   'vms.quota_count',
   'vms.quota_cpus',
   'vms.quota_memory_bytes',

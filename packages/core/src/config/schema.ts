@@ -8,6 +8,7 @@ import { ROTATE_EVERY_MS } from '../cluster/certificate-lifetime';
 import { REJOIN_POLICIES } from '../join/rejoin';
 import { DurationSchema } from '../text/duration';
 import { BackupConfigSchema } from './backup-schema';
+import { BALANCING_MODES } from './cluster-settings';
 import { EtcdConfigSchema } from './etcd-schema';
 import { FilesConfigSchema } from './files-schema';
 import { HistoryConfigSchema } from './history-schema';
@@ -327,6 +328,10 @@ export const ConfigSchema = z.strictObject({
         .max(100)
         .default(0)
         .describe('Maximum number of vCPUs of running VMs for each CPU of a node. 0 means no limit.'),
+      balancing: z
+        .enum(BALANCING_MODES)
+        .default('automatic')
+        .describe('Whether Quorate live-migrates HA VMs to even out the load of the hosts, or only suggests that.'),
     })
     .prefault({}),
   log: z

@@ -3,7 +3,7 @@
 import * as z from 'zod';
 
 export const RebalancePlanSchema = z.object({
-  /** The migrations do not depend on each other, so they can run in any order. */
+  /** No migration needs the space that another one frees, so they can run in any order. */
   migrations: z.array(
     z.object({ name: z.string(), from: z.string(), to: z.string(), memoryBytes: z.number(), reason: z.string() }),
   ),

@@ -165,7 +165,7 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
 };
 
 /** Returns the memory with which a node is ranked. An untrusted node must not attract all VMs by reporting more. */
-const getRankedBytes = (node: PlacementNode, { nodes }: PlacementCluster): number => {
+export const getRankedBytes = (node: PlacementNode, { nodes }: PlacementCluster): number => {
   const bytes = getUsableMemoryBytes(node);
   const getLimit = (other: PlacementNode) => (other.name === node.name ? 0 : MAX_SIZE_RATIO * other.memoryBytes);
   if (isTrustedNode(node) || nodes.some((other) => getLimit(other) >= bytes)) return bytes;

@@ -1,12 +1,17 @@
 import { describe, expect, it } from 'vitest';
+import { type MeasuredLoad, type NodeUsage, summarizeUsage } from './measured-load';
 import type { PlacementCluster } from './placement';
 import { planRebalance } from './rebalance';
 import { buildCluster, buildNode, buildVm, GIB } from './testing/placement-cluster';
 
 const nodes = ['n1', 'n2', 'n3'].map((name) => buildNode(name));
 const sixVms = (options: Parameters<typeof buildVm>[2] = {}) => [...'abcdef'].map((name) => buildVm(name, 1, options));
+const measure = (usages: Record<string, Partial<NodeUsage>>, busyCpus: Record<string, number> = {}): MeasuredLoad => ({
+  nodes: new Map(Object.entries(usages).map(([name, it]) => [name, { cpu: 0, memory: 0, cpuWaitPercent: 0, ...it }])),
+  getBusyCpus: (vm) => busyCpus[vm] ?? 0,
+});
 const plan = (cluster: PlacementCluster, options: Partial<Parameters<typeof planRebalance>[1]> = {}) =>
-  planRebalance(cluster, { maxMigrations: 20, findBlocker: () => null, ...options });
+  planRebalance(cluster, { maxMigrations: 20, measured: measure({}), haVms: [], findBlocker: () => null, ...options });
 
 describe('planRebalance', () => {
   it('evens out the allocated memory without modifying the cluster', () => {
@@ -21,7 +26,35 @@ describe('planRebalance', () => {
 
   it('plans nothing if a migration would only shift the imbalance, or if the difference is small', () => {
     expect(plan(buildCluster(nodes, { n1: [buildVm('large', 6)] })).migrations).toEqual([]);
-    expect(plan(buildCluster(nodes, { n1: [buildVm('a', 0.25), buildVm('b', 0.25)] })).migrations).toEqual([]);
+    const vms = { n1: [...sixVms().slice(1), buildVm('small', 0.25)], n2: [buildVm('other', 4.5)] };
+    expect(plan(buildCluster(nodes.slice(0, 2), vms)).migrations).toEqual([]);
+  });
+
+  it('gives an empty node its share of small VMs, unless that node is busy', () => {
+    const cluster = buildCluster(nodes, { n1: [buildVm('a', 0.0625), buildVm('b', 0.0625)] });
+    expect(plan(cluster).migrations).toMatchObject([{ to: 'n2' }]);
+    expect(plan(cluster, { measured: measure({ n2: { cpu: 0.75 }, n3: { memory: 0.85 } }) }).migrations).toEqual([]);
+  });
+
+  it('relieves a node whose tasks wait for a CPU, if the target stays below the limit', () => {
+    const cluster = buildCluster(nodes.slice(0, 2), { n1: sixVms().slice(0, 3), n2: sixVms().slice(3) });
+    const planFor = (cpuWaitPercent: number, cpu: number) =>
+      plan(cluster, { measured: measure({ n1: { cpu: 1, cpuWaitPercent }, n2: { cpu } }, { b: 1.5, c: 2.5 }) });
+    expect(planFor(30, 0.1).migrations[0]).toMatchObject({ name: 'b', reason: expect.stringContaining('wait of 30%') });
+    expect(planFor(5, 0.1).migrations).toEqual([]);
+    expect(planFor(30, 0.4).migrations).toEqual([]);
+  });
+
+  it('relieves a node that is short of memory', () => {
+    const cluster = buildCluster(nodes.slice(0, 2), { n1: sixVms().slice(0, 3), n2: sixVms().slice(3) });
+    const { migrations } = plan(cluster, { measured: measure({ n1: { memory: 0.95 }, n2: { memory: 0.4 } }) });
+    expect(migrations).toMatchObject([{ from: 'n1', reason: 'n1 uses 95% of its memory, and n2 uses 40%' }]);
+  });
+
+  it('keeps the capacity that a failover needs', () => {
+    const cluster = buildCluster(nodes, { n1: [buildVm('large', 6)], n2: sixVms().slice(2) });
+    expect(plan(cluster).migrations).toHaveLength(2);
+    expect(plan(cluster, { haVms: ['large'] }).migrations).toHaveLength(1);
   });
 
   it('does not give up a rule or migrate a blocked VM for balance', () => {
@@ -48,5 +81,12 @@ describe('planRebalance', () => {
 it('does not move VMs from KVM to emulation to balance memory', () => {
   const nodes = [buildNode('n1', { accel: 'kvm' }), buildNode('n2', { accel: 'tcg' })];
   const cluster = buildCluster(nodes, { n1: [buildVm('a', 2), buildVm('b', 2)] });
-  expect(planRebalance(cluster, { maxMigrations: 9, findBlocker: () => null }).migrations).toEqual([]);
+  expect(plan(cluster).migrations).toEqual([]);
+});
+
+it('counts only a CPU wait that has lasted, and a rise of the CPU usage immediately', () => {
+  const busy = { cpuPercent: 90, cpuWaitPercent: 40 };
+  expect(summarizeUsage([{}, {}, {}, {}, busy])).toMatchObject({ cpu: 0.9, cpuWaitPercent: 0 });
+  expect(summarizeUsage([busy]).cpuWaitPercent).toBe(0);
+  expect(summarizeUsage([busy, busy, busy, busy, busy]).cpuWaitPercent).toBe(40);
 });

@@ -1,16 +1,20 @@
 /**
- * Plans migrations that fix violations of placement rules and even out the allocated memory of the nodes. The planner
- * is greedy: it repeatedly takes the fullest node and migrates the VM that narrows the gap to the VM's best node most.
+ * Plans the migrations of `cluster rebalance` and of automatic balancing. The planner first fixes violated placement
+ * rules. It then relieves the nodes that are short of CPU or memory, and finally evens out the allocated memory. It is
+ * greedy: it repeatedly takes the fullest node, and migrates the VM after which the fuller of both nodes is emptiest.
  */
 
 import { getUsableMemoryBytes, isInService } from '../nodes/node';
+import { formatBytes } from '../text/format';
 import { createClusterLoad, type PlacementVm } from './cluster-load';
+import { createFailoverEstimator } from './failover-capacity';
+import type { MeasuredLoad, NodeUsage } from './measured-load';
 import {
   compareDrawbacks,
+  compareEvaluations,
   evaluateNode,
-  evaluateNodes,
-  findBestNode,
-  type NodeEvaluation,
+  getRankedBytes,
+  isSuitable,
   type PlacementCluster,
   type PlacementNode,
 } from './placement';
@@ -18,58 +22,125 @@ import type { RebalancePlan } from './placement-reports';
 
 type RebalanceOptions = {
   readonly maxMigrations: number;
+  readonly measured: MeasuredLoad;
+  /** The names of the running HA VMs, in the order in which they would restart. */
+  readonly haVms: readonly string[];
   /** Returns why a VM must not be migrated, as a sentence, or null if it may be. */
   readonly findBlocker: (vm: PlacementVm) => string | null;
 };
+type Move = { readonly vm: PlacementVm; readonly from: PlacementNode; readonly to: PlacementNode };
 
-/** Nodes whose shares of allocated memory differ by no more than this count as balanced. */
-const TOLERATED_DIFFERENCE = 0.1;
-/** Limits the time for one plan. A search for a target evaluates every node once. */
+/** A quantity that the planner evens out. All values are shares of a node's capacity. */
+type Goal = {
+  readonly getShare: (node: PlacementNode) => number;
+  /** Returns what a VM of `from` takes up on `node`, or 0 if its migration would not help. */
+  readonly getSize: (move: Pick<Move, 'vm' | 'from'>, node: PlacementNode) => number;
+  readonly needsRelief: (node: PlacementNode) => boolean;
+  readonly maxTargetShare: number;
+  readonly describe: (move: Move) => string;
+};
+
+/** A node needs relief from `high`, and is filled only up to `safe`. The distance keeps a VM from moving back. */
+const LIMITS = { cpu: { high: 0.8, safe: 0.7 }, memory: { high: 0.9, safe: 0.8 } };
+/** Above `safe`, a target may become this much fuller than the source was, which is no loss for the VM. */
+const TOLERATED_EXCESS = 0.05;
+const HIGH_CPU_WAIT_PERCENT = 10;
+const MIN_BUSY_CPUS = 0.25;
+/** Two nodes are balanced unless one has less than this part of the other's share. */
+const BALANCED_RATIO = 0.8;
+/** A migration may reverse at most this part of the difference between two nodes. */
+const MAX_OVERSHOOT = 1 / 3;
+/** Limits the time for one plan. */
 const MAX_NODE_EVALUATIONS = 500_000;
+const IDLE: NodeUsage = { cpu: 0, memory: 0, cpuWaitPercent: 0 };
 
 /** Plans a rebalance. Each VM is migrated at most once, and no migration violates an additional rule. */
 export const planRebalance = (cluster: PlacementCluster, options: RebalanceOptions): RebalancePlan => {
   const draft = createDraft(cluster, options);
   const unresolved = fixViolations(draft, options);
-  balanceMemory(draft, options);
+  for (const goal of listGoals(draft, options)) evenOut(draft, goal, options);
   const changed = new Set(draft.migrations.flatMap(({ from, to }) => [from, to]));
+  const getPercent = ({ load }: PlacementCluster, node: PlacementNode): number =>
+    toPercent(load.on(node.name).memoryBytes / Math.max(1, getUsableMemoryBytes(node)));
   const nodes = cluster.nodes
     .filter(({ name }) => changed.has(name))
     .map((node) => ({
       node: node.name,
-      beforePercent: toPercent(getMemoryShare(cluster, node)),
-      afterPercent: toPercent(getMemoryShare(draft.cluster, node)),
+      beforePercent: getPercent(cluster, node),
+      afterPercent: getPercent(draft.cluster, node),
     }));
   return { migrations: draft.migrations, nodes, unresolved, isTruncated: draft.isAtLimit() };
 };
 
-const getMemoryShare = ({ load }: PlacementCluster, node: PlacementNode): number =>
-  load.on(node.name).memoryBytes / Math.max(1, getUsableMemoryBytes(node));
-
 const toPercent = (share: number): number => Math.round(share * 100);
 
+/** Returns how many HA VMs would stay down, summed over the failure of each node. */
+const countStranded = (cluster: PlacementCluster, ranks: ReadonlyMap<string, number>): number => {
+  const findUnplaced = createFailoverEstimator(cluster);
+  const getRank = ({ name }: PlacementVm): number => ranks.get(name) ?? 0;
+  return cluster.nodes.filter(isInService).flatMap((node) => {
+    const vms = [...cluster.load.on(node.name).vms.values()].filter(({ name }) => ranks.has(name));
+    vms.sort((a, b) => getRank(a) - getRank(b));
+    return findUnplaced(node.name, vms);
+  }).length;
+};
+
 /** Creates the cluster as it would be after the migrations that have been planned so far. */
-const createDraft = (current: PlacementCluster, { maxMigrations }: RebalanceOptions) => {
-  const cluster = { ...current, load: createClusterLoad(current.load) };
+const createDraft = (current: PlacementCluster, { maxMigrations, measured, haVms }: RebalanceOptions) => {
   const migrations: RebalancePlan['migrations'] = [];
+  const usages = new Map(measured.nodes);
+  const ranks = new Map(haVms.map((name, index) => [name, index]));
+  const cluster = { ...current, load: createClusterLoad(current.load) };
   let evaluations = 0;
+  let strandedCount: number | undefined;
+  const isAtLimit = (): boolean => migrations.length >= maxMigrations || evaluations >= MAX_NODE_EVALUATIONS;
+  const getUsage = ({ name }: PlacementNode): NodeUsage => usages.get(name) ?? IDLE;
+  const getDemand = ({ vm, from }: Pick<Move, 'vm' | 'from'>, node: PlacementNode) => ({
+    cpu: measured.getBusyCpus(vm.name, from.name) / Math.max(1, node.cpus),
+    memory: vm.memoryBytes / Math.max(1, node.memoryBytes),
+  });
+  const addUsage = (move: Move, node: PlacementNode, sign: 1 | -1): NodeUsage => {
+    const usage = getUsage(node);
+    const { cpu, memory } = getDemand(move, node);
+    return { ...usage, cpu: usage.cpu + sign * cpu, memory: usage.memory + sign * memory };
+  };
+  const apply = ({ load }: PlacementCluster, { vm, from, to }: Move): void => {
+    load.remove(from.name, vm.name);
+    load.add(to.name, vm);
+  };
   return {
     cluster,
     migrations,
-    isAtLimit: (): boolean => migrations.length >= maxMigrations || evaluations >= MAX_NODE_EVALUATIONS,
+    isAtLimit,
+    getUsage,
+    getDemand,
     /** Lists the VMs that are on a node now and that the plan does not migrate yet. */
     listVms: (node: string): PlacementVm[] =>
       [...cluster.load.on(node).vms.values()].filter(({ name }) => current.load.on(node).vms.has(name)),
-    findTarget: (vm: PlacementVm, from: string): NodeEvaluation | null => {
+    /** A node that a VM leaves is never a target, so no migration has to wait for another one to make space. */
+    listTargets: (source: PlacementNode): PlacementNode[] => {
       evaluations += cluster.nodes.length;
-      // A node that a VM leaves is never a target, so no migration has to wait for another one to make space.
-      const excludedNodes = [from, ...migrations.map((migration) => migration.from)];
-      return findBestNode(evaluateNodes({ vm, excludedNodes }, cluster));
+      const excluded = new Set([source.name, ...migrations.map(({ from }) => from)]);
+      return cluster.nodes.filter(({ name, state }) => state === 'ready' && !excluded.has(name));
     },
-    migrate: (vm: PlacementVm, route: { readonly from: string; readonly to: string; readonly reason: string }) => {
-      cluster.load.remove(route.from, vm.name);
-      cluster.load.add(route.to, vm);
-      migrations.push({ name: vm.name, memoryBytes: vm.memoryBytes, ...route });
+    /** Returns true if a migration neither overloads its target nor uses up capacity that a failover needs. */
+    isHarmless: (move: Move): boolean => {
+      const after = addUsage(move, move.to, 1);
+      const overloads = (resource: keyof typeof LIMITS): boolean =>
+        after[resource] > Math.max(LIMITS[resource].safe, getUsage(move.from)[resource] + TOLERATED_EXCESS);
+      if (overloads('cpu') || overloads('memory') || isAtLimit()) return false;
+      evaluations += haVms.length + cluster.nodes.length;
+      strandedCount ??= countStranded(cluster, ranks);
+      const trial = { ...cluster, load: createClusterLoad(cluster.load) };
+      apply(trial, move);
+      return countStranded(trial, ranks) <= strandedCount;
+    },
+    migrate: (move: Move, reason: string): void => {
+      const { vm, from, to } = move;
+      apply(cluster, move);
+      usages.set(from.name, addUsage(move, from, -1)).set(to.name, addUsage(move, to, 1));
+      strandedCount = undefined;
+      migrations.push({ name: vm.name, memoryBytes: vm.memoryBytes, from: from.name, to: to.name, reason });
     },
   };
 };
@@ -83,16 +154,19 @@ const fixViolations = (draft: Draft, { findBlocker }: RebalanceOptions): Rebalan
     return { required: evaluation.rejections.find(({ isRule }) => isRule)?.message, evaluation };
   };
   const remaining: { readonly vm: PlacementVm; readonly node: PlacementNode; readonly obstacle: string }[] = [];
-  for (const node of cluster.nodes.filter(isInService))
-    for (const vm of draft.listVms(node.name)) {
-      const { required, evaluation } = findViolations(vm, node);
+  for (const from of cluster.nodes.filter(isInService))
+    for (const vm of draft.listVms(from.name)) {
+      const { required, evaluation } = findViolations(vm, from);
       const reason = required ?? evaluation.unmetPreferences[0];
       if (reason === undefined) continue;
       const blocker = draft.isAtLimit() ? 'the plan has reached its limit' : findBlocker(vm);
-      const target = blocker === null ? draft.findTarget(vm, node.name) : null;
-      if (target !== null && (required !== undefined || compareDrawbacks(target, evaluation) < 0))
-        draft.migrate(vm, { from: node.name, to: target.node, reason });
-      else remaining.push({ vm, node, obstacle: blocker ?? 'no other host can take the VM' });
+      const move = (blocker === null ? draft.listTargets(from) : [])
+        .map((to) => ({ vm, from, to, target: evaluateNode(vm, to, cluster) }))
+        .filter(({ target }) => isSuitable(target))
+        .sort((a, b) => compareEvaluations(a.target, b.target))
+        .find((it) => required !== undefined || (compareDrawbacks(it.target, evaluation) < 0 && draft.isHarmless(it)));
+      if (move === undefined) remaining.push({ vm, node: from, obstacle: blocker ?? 'no other host can take the VM' });
+      else draft.migrate(move, reason);
     }
   // A later migration can resolve an anti-affinity violation by taking away the other VM.
   return remaining.flatMap(({ vm, node, obstacle }) => {
@@ -101,38 +175,78 @@ const fixViolations = (draft: Draft, { findBlocker }: RebalanceOptions): Rebalan
   });
 };
 
-const balanceMemory = (draft: Draft, options: RebalanceOptions): void => {
-  const shareOf = (node: PlacementNode): number => getMemoryShare(draft.cluster, node);
-  const targets = draft.cluster.nodes.filter(({ state }) => state === 'ready');
-  const sources = new Set(draft.cluster.nodes.filter(isInService));
+const listGoals = ({ cluster, getUsage, getDemand }: Draft, { measured }: RebalanceOptions): Goal[] => {
+  const capacities = new Map(cluster.nodes.map((node) => [node, Math.max(1, getRankedBytes(node, cluster))]));
+  const toAllocatedShare = (bytes: number, node: PlacementNode): number => bytes / (capacities.get(node) ?? 1);
+  const getAllocatedBytes = ({ name }: PlacementNode): number => cluster.load.on(name).memoryBytes;
+  const formatUsage = (node: PlacementNode, resource: keyof typeof LIMITS) => `${toPercent(getUsage(node)[resource])}%`;
+  const formatAllocation = (node: PlacementNode): string =>
+    `${formatBytes(getAllocatedBytes(node))} of ${formatBytes(getUsableMemoryBytes(node))}`;
+  return [
+    {
+      getShare: (node) => getUsage(node).cpu,
+      getSize: (move, node) =>
+        measured.getBusyCpus(move.vm.name, move.from.name) < MIN_BUSY_CPUS ? 0 : getDemand(move, node).cpu,
+      needsRelief: (node) =>
+        getUsage(node).cpu >= LIMITS.cpu.high && getUsage(node).cpuWaitPercent >= HIGH_CPU_WAIT_PERCENT,
+      maxTargetShare: LIMITS.cpu.safe,
+      describe: ({ from, to }) =>
+        `${from.name} has a CPU wait of ${Math.round(getUsage(from).cpuWaitPercent)}% and a CPU usage of ${formatUsage(from, 'cpu')}, and ${to.name} has a CPU usage of ${formatUsage(to, 'cpu')}`,
+    },
+    {
+      getShare: (node) => getUsage(node).memory,
+      getSize: (move, node) => getDemand(move, node).memory,
+      needsRelief: (node) => getUsage(node).memory >= LIMITS.memory.high,
+      maxTargetShare: LIMITS.memory.safe,
+      describe: ({ from, to }) =>
+        `${from.name} uses ${formatUsage(from, 'memory')} of its memory, and ${to.name} uses ${formatUsage(to, 'memory')}`,
+    },
+    {
+      getShare: (node) => toAllocatedShare(getAllocatedBytes(node), node),
+      getSize: ({ vm }, node) => toAllocatedShare(vm.memoryBytes, node),
+      needsRelief: () => true,
+      maxTargetShare: Number.POSITIVE_INFINITY,
+      describe: ({ from, to }) =>
+        `${from.name} has ${formatAllocation(from)} of memory allocated, and ${to.name} has ${formatAllocation(to)}`,
+    },
+  ];
+};
+
+const evenOut = (draft: Draft, goal: Goal, { findBlocker }: RebalanceOptions): void => {
+  const sources = new Set(draft.cluster.nodes.filter((node) => isInService(node) && goal.needsRelief(node)));
   while (sources.size > 0 && !draft.isAtLimit()) {
-    const source = [...sources].reduce((fullest, node) => (shareOf(node) > shareOf(fullest) ? node : fullest));
-    if (targets.every((node) => shareOf(source) - shareOf(node) <= TOLERATED_DIFFERENCE)) return;
-    const best = findBestMigration(draft, source, options);
-    if (best === null) sources.delete(source);
-    else {
-      const reason = `${source.name} has ${toPercent(shareOf(source))}% of its memory allocated`;
-      draft.migrate(best.vm, { from: source.name, to: best.to, reason });
-    }
+    const from = [...sources].reduce((a, b) => (goal.getShare(b) > goal.getShare(a) ? b : a));
+    const move = listGainfulMoves(draft, goal, from).find(
+      (candidate) => findBlocker(candidate.vm) === null && keepsRules(draft, candidate) && draft.isHarmless(candidate),
+    );
+    if (move !== undefined) draft.migrate(move, goal.describe(move));
+    if (move === undefined || !goal.needsRelief(from)) sources.delete(from);
   }
 };
 
-/** Returns the migration from a node after which the fuller of the two nodes is emptiest, or null if none helps. */
-const findBestMigration = (draft: Draft, source: PlacementNode, { findBlocker }: RebalanceOptions) => {
-  const { cluster } = draft;
-  const sourceShare = getMemoryShare(cluster, source);
-  let best: { readonly vm: PlacementVm; readonly to: string; readonly peakShare: number } | null = null;
-  for (const vm of draft.listVms(source.name)) {
-    if (vm.memoryBytes === 0 || findBlocker(vm) !== null) continue;
-    const target = draft.findTarget(vm, source.name);
-    const targetNode = cluster.nodes.find(({ name }) => name === target?.node);
-    if (target === null || targetNode === undefined) continue;
-    if (sourceShare - getMemoryShare(cluster, targetNode) <= TOLERATED_DIFFERENCE) continue;
-    const current = evaluateNode(vm, source, cluster);
-    if (compareDrawbacks(target, current) > 0 || target.unmetPreferences.length > current.unmetPreferences.length)
-      continue;
-    const peakShare = Math.max(target.rankedShare, sourceShare - vm.memoryBytes / source.memoryBytes);
-    if (peakShare < (best?.peakShare ?? sourceShare)) best = { vm, to: target.node, peakShare };
-  }
-  return best;
+/** Lists the migrations from a node that clearly narrow its distance from another node, the best one first. */
+const listGainfulMoves = (draft: Draft, { getShare, getSize, maxTargetShare }: Goal, from: PlacementNode): Move[] => {
+  const sourceShare = getShare(from);
+  const targets = draft.listTargets(from).filter((to) => getShare(to) < BALANCED_RATIO * sourceShare);
+  const vms = draft.listVms(from.name);
+  return targets
+    .sort((a, b) => getShare(a) - getShare(b))
+    .flatMap((to) =>
+      vms.flatMap((vm) => {
+        const sourceAfter = sourceShare - getSize({ vm, from }, from);
+        const targetAfter = getShare(to) + getSize({ vm, from }, to);
+        const peak = Math.max(sourceAfter, targetAfter);
+        const overshoots = targetAfter - sourceAfter > MAX_OVERSHOOT * (sourceShare - getShare(to));
+        return peak >= sourceShare || overshoots || targetAfter > maxTargetShare ? [] : [{ vm, from, to, peak }];
+      }),
+    )
+    .sort((a, b) => a.peak - b.peak);
+};
+
+/** Returns true if the target can run the VM, and suits it at least as well as its current node. */
+const keepsRules = ({ cluster }: Draft, { vm, from, to }: Move): boolean => {
+  const target = evaluateNode(vm, to, cluster);
+  if (!isSuitable(target)) return false;
+  const current = evaluateNode(vm, from, cluster);
+  return compareDrawbacks(target, current) <= 0 && target.unmetPreferences.length <= current.unmetPreferences.length;
 };

@@ -27,6 +27,8 @@ export class Guest {
   /** Set this before a revert to a snapshot. It allows one boot from an older disk. */
   mayRevert = false;
   ignoresPowerButton = false;
+  /** How many CPUs the running guest tries to use. */
+  busyCpus = 0;
   /** Makes the running guest power itself off. */
   shutDown = (): void => undefined;
 

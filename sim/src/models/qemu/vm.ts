@@ -56,6 +56,7 @@ export class Vm {
 
   constructor() {
     const { process } = this;
+    process.getCpuDemand = () => (this.state === 'running' ? (this.guest?.busyCpus ?? 0) : 0);
     process.exitHandlers.add(() => this.state === 'running' && this.guest?.stop(process, 'QEMU has exited'));
     process.stopHandlers.add((isStopped) => {
       if (this.state !== 'running' || this.guest === null) return;

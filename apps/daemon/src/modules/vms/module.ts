@@ -8,6 +8,7 @@ import type { NodesModule } from '../nodes/module';
 import type { PublishProblems } from '../resources/definitions/problems';
 import type { StorageModule, StoragePort } from '../storage/module';
 import type { VmBackupsModule } from '../vm-backups/module';
+import { startBalancing } from './balancing/service';
 import { createConsolesService } from './consoles/service';
 import { startReconnectWait } from './ha/reconnect-wait';
 import { startHaSuspensionService } from './ha-suspension/service';
@@ -66,6 +67,12 @@ export const startVmsModule = (
     metricsText: async () => (await Promise.all([metricsText(), ha.metricsText()])).join(''),
     jobKinds: kinds,
     services: {
+      balancing: startBalancing({
+        ...deps,
+        observer: context.observer,
+        operations: context.operations,
+        publishProblems,
+      }),
       consoles: createConsolesService(context, links),
       ha: ha.operations,
       safety: createSafetyService({ predictFailovers, readCoverage: vmBackups.readCoverage }),

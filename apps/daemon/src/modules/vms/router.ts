@@ -53,6 +53,7 @@ import {
 import { BY_NAME, CLUSTER_ROLE_BY_NAME, FILTERED } from '../resources/admission/route-rules';
 import { createResourceRoutes } from '../resources/api/routes';
 import { vmActivity } from './activity/router';
+import type { Balancing } from './balancing/service';
 import { openConsole, openTunnel } from './consoles/router';
 import { diskRoutes } from './lifecycle/disks-router';
 import { importProcedures } from './lifecycle/import-router';
@@ -62,6 +63,7 @@ import type { VmsService } from './service';
 
 declare module '../../platform/rpc/services' {
   interface ApiServices {
+    readonly balancing: Balancing;
     readonly vms: VmsService['vms'];
   }
 }
@@ -165,13 +167,16 @@ export const vmsRouter = t.router({
     .meta(
       readMeta(
         '/v1/placement/rebalance-plan',
-        'Plan migrations that fix violated rules and even out memory',
+        'Plan migrations that fix violated rules and even out the load',
         'cluster-only',
       ),
     )
     .input(PlanRebalanceInputSchema.strict())
     .output(PlanRebalanceOutputSchema)
-    .query(({ ctx, input, signal }) => ctx.services.vms.planRebalance(input, signal ?? ctx.closing)),
+    .query(async ({ ctx, input, signal }) => ({
+      ...(await ctx.services.vms.planRebalance(input, signal ?? ctx.closing)),
+      balancing: await ctx.services.balancing.getStatus(signal ?? ctx.closing),
+    })),
   simulateFailure: viewerProcedure
     .meta({
       project: 'cluster-only',

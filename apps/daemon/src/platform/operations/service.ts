@@ -85,6 +85,8 @@ export const createOperations = (context: OperationsContext) => {
       const obstacle = (await store.listOpen(read)).find((other) => excludes(contender, other));
       return obstacle === undefined ? null : createObstacleError(obstacle);
     },
+    /** Lists the open and the recent operations of all kinds, newest first. */
+    listRecords: store.list,
     api: createApi(deps),
   };
 };

@@ -1,4 +1,4 @@
-import type { PlanRebalanceOutput } from '@quorate/core/api/placement';
+import { describeBalancing, type PlanRebalanceOutput } from '@quorate/core/api/placement';
 import { isDowntime, toDowntime } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';
 import { Scale } from 'lucide-react';
@@ -8,6 +8,7 @@ import { BulkDialog } from '../../components/bulk/bulk-dialog';
 import { FailureNotice } from '../../components/failure-notice';
 import { MigrationPlan } from '../../components/migration-plan';
 import { usePageContext } from '../../components/page-context';
+import { PageLink } from '../../components/page-link';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { useRefreshCompute } from '../../lib/compute-queries';
@@ -25,7 +26,8 @@ const createMigrateAction = (api: ReturnType<typeof useApi>): BulkAction<Migrati
   verb: 'Migrate',
   done: 'migrated',
   icon: Scale,
-  consequence: 'The plan first fixes violated placement rules, and then evens out the allocated memory of the hosts.',
+  consequence:
+    'The plan first fixes violated placement rules, and then evens out the CPU load and the memory of the hosts.',
   word: null,
   isHarmless: true,
   concurrency: 2,
@@ -120,5 +122,11 @@ const RebalancePlan = ({ plan }: { readonly plan: PlanRebalanceOutput }) => (
       <Notice key={name} tone="warning" title={`VM ${name} violates a rule: ${reason}.`} />
     ))}
     {plan.isTruncated && <p className="text-soft">The plan has reached its limit. Rebalance again afterward.</p>}
+    <p className="text-soft">
+      {describeBalancing(plan.balancing)}{' '}
+      <PageLink href="/settings" className="text-accent underline underline-offset-4">
+        Change the mode
+      </PageLink>
+    </p>
   </>
 );

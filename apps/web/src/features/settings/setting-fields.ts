@@ -57,6 +57,7 @@ const FIELDS: Readonly<Record<SettingKey, SettingField>> = {
     label: 'Role that can add hosts',
     help: 'A user who can add a host can gain administrator access.',
   },
+  'vms.balancing': { label: 'Balancing mode' },
   'vms.quota_count': { label: 'Number of VMs', unit: 'VMs', isLimit: true },
   'vms.quota_cpus': { label: 'Total vCPUs', unit: 'vCPUs', isLimit: true },
   'vms.quota_memory_bytes': {
@@ -101,7 +102,7 @@ export const formatSetting = (key: string, value: string | null): string => {
   if (isLimit && value === '0') return 'No limit';
   if (unit === 'size') return formatBytes(Number(value));
   if (unit !== undefined) return `${value.includes('.') ? value : formatCount(Number(value))} ${unit}`;
-  return key.endsWith('_role') ? capitalize(value) : value;
+  return key.endsWith('_role') || key === 'vms.balancing' ? capitalize(value) : value;
 };
 
 /** Converts a value from the API to the text of its input. Sizes get an exact unit, such as "32GiB". */

@@ -106,6 +106,18 @@ export const vmChecks = {
         'Add a host to the shared storage pool, end the maintenance of a host, or stop VMs that you do not need. Run "quorate cluster simulate --nodes NAME" to see why the VMs of a host could not restart.',
     }),
   }),
+  VM_BALANCE_SUGGESTED: definePublishedCheck<{ readonly vm: string; readonly from: string; readonly to: string }>({
+    guide: 'guides/vm-migration#balance-the-cluster',
+    button: BUTTONS.hosts,
+    example: [{ vm: 'web1', from: 'host-1', to: 'host-4' }],
+    describe: (migrations) => ({
+      severity: 'info',
+      title: 'Live migrations would improve the placement of the VMs.',
+      impact: 'The load of the hosts is uneven, or a placement rule is violated.',
+      evidence: describeFirst(migrations, ({ vm, from, to }) => `${vm} from ${from} to ${to}`),
+      remedy: 'Rebalance the cluster on the Hosts page, or set vms.balancing to automatic.',
+    }),
+  }),
   NODE_KVM_UNAVAILABLE: definePublishedCheck<{ readonly node: string; readonly reason: string }>({
     guide: 'guides/add-hosts#kvm-and-emulation',
     button: BUTTONS.hosts,

@@ -11,12 +11,12 @@ import { openMigrationPlanner } from './plan-migration';
 /** Only the nodes know the method of a migration, so the plan is repeated without the VMs that they rule out. */
 const MAX_ROUNDS = 3;
 
-/** Plans a rebalance, and changes nothing. */
+/** Plans a rebalance, and changes nothing. `isEligible` restricts the VMs that may be migrated. */
 export const planRebalanceWithMethods = async (
   deps: VmsDeps,
-  input: PlanRebalanceInput,
+  { isEligible = () => true, ...input }: PlanRebalanceInput & { readonly isEligible?: (name: string) => boolean },
   signal: AbortSignal,
-): Promise<PlanRebalanceOutput> => {
+): Promise<Omit<PlanRebalanceOutput, 'balancing'>> => {
   const planner = await openMigrationPlanner(deps, signal);
   const planPlacement = await createRebalancePlanner(deps, { state: planner.state, input }, signal);
   const inspect = async ({ name, from, to }: RebalancePlan['migrations'][number]): Promise<PlannedMigration> => {
@@ -30,7 +30,7 @@ export const planRebalanceWithMethods = async (
   };
   const skipped = new Map<string, PlannedMigration>();
   for (let round = 1; ; round += 1) {
-    const plan = planPlacement((name) => skipped.get(name)?.reason ?? null);
+    const plan = planPlacement((name) => (isEligible(name) ? (skipped.get(name)?.reason ?? null) : 'it is excluded'));
     const migrations: PlanRebalanceOutput['migrations'] = [];
     for (const migration of plan.migrations) {
       const inspected = await inspect(migration);

@@ -20,11 +20,13 @@ import {
 import type { NodeFailure, RebalancePlan, VmFailureOutcome } from '@quorate/core/placement/placement-reports';
 import { planRebalance } from '@quorate/core/placement/rebalance';
 import { predictPartition } from '@quorate/core/storage/stop';
+import { sortInTurns } from '@quorate/core/vms/start-order';
 import type { VmsDeps } from '../state/deps';
 import { withCurrentNetworks } from '../state/network-settings';
 import { isArbitrated } from '../state/status';
 import { findVm } from '../state/tasks';
 import { addFailoverChecks } from './failover-checks';
+import { measureLoad } from './measure-load';
 import { getRequirements, type PlacementState, readPlacementState } from './placement-state';
 
 const NO_QUORUM_PROBLEM = 'without quorum, HA VMs cannot be restarted';
@@ -127,6 +129,11 @@ export const createRebalancePlanner = async (
   signal: AbortSignal,
 ) => {
   const { cluster, getPinReason } = await addNetworkChecks(deps, state, signal);
+  const measured = await measureLoad(deps, signal);
+  const haSpecs = state.inventory.vms.flatMap(({ value: { spec, desired } }) =>
+    spec.ha && desired === 'running' ? [spec] : [],
+  );
+  const haVms = sortInTurns(haSpecs, (spec) => spec).map(({ name }) => name);
   const sharedPools = new Set(state.pools.flatMap(({ place, isShared }) => (isShared ? [place.name] : [])));
   const findBlocker = (vm: PlacementVm): string | null => {
     if (deps.store.cache.get(vm.name)?.value.task?.isDone === false)
@@ -140,6 +147,8 @@ export const createRebalancePlanner = async (
   return (findOtherBlocker: (name: string) => string | null): RebalancePlan =>
     planRebalance(cluster, {
       maxMigrations: input.maxMigrations,
+      measured,
+      haVms,
       findBlocker: (vm) => findBlocker(vm) ?? findOtherBlocker(vm.name),
     });
 };
