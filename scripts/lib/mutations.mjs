@@ -13,6 +13,13 @@ const ceph = {
   file: 'packages/host/src/service/ceph/changes.ts',
   test: 'packages/host/src/service/ceph/changes.test.ts',
 };
+const FENCING = 'apps/daemon/src/modules/hosts/fencing';
+const fencing = { file: 'packages/core/src/hosts/fencing.ts', test: 'packages/core/src/hosts/fencing.test.ts' };
+const powerCycle = { file: `${FENCING}/definition.ts`, test: `${FENCING}/definition.test.ts` };
+const confirmation = {
+  file: `${VMS}/ha-suspension/operations.ts`,
+  test: `${VMS}/ha-suspension/suspension.int.test.ts`,
+};
 const procedures = {
   file: 'apps/daemon/src/platform/rpc/procedures.ts',
   test: 'apps/daemon/src/api/http-server-access.int.test.ts',
@@ -49,6 +56,51 @@ export const mutations = {
     replacement: 'false',
     scenario:
       'the same guests in Ceph continue after all switches were down, although the hosts return 20 seconds apart',
+  },
+  'fence-without-consent': { ...fencing, original: 'if (!view.isAutomatic)', replacement: 'if (false)' },
+  'fence-live-node': { ...fencing, original: 'node.name === name && node.isAlive', replacement: 'false' },
+  'fence-live-replica': { ...fencing, original: 'member.name === name && isUp(member)', replacement: 'false' },
+  'fence-host-in-ceph': { ...fencing, original: 'ceph.runningHosts?.includes(name) === true', replacement: 'false' },
+  'fence-pinged-host': { ...fencing, original: 'isTrustedNode(node) && getsReplies(node)', replacement: 'false' },
+  'fence-claiming-host': { ...fencing, original: 'view.hasClaims || ', replacement: '' },
+  'fence-without-ceph': { ...fencing, original: 'view.ceph?.runningHosts === null', replacement: 'false' },
+  'fence-without-quorum': { ...fencing, original: 'if (lacksQuorumWithout(view))', replacement: 'if (false)' },
+  'fence-on-hold': { ...fencing, original: 'if (view.isOnHold)', replacement: 'if (false)' },
+  'fence-in-maintenance': { ...fencing, original: 'if (isInMaintenance(view))', replacement: 'if (false)' },
+  'fence-during-reboot': { ...fencing, original: 'if (view.isShuttingDown)', replacement: 'if (false)' },
+  'fence-during-operation': { ...fencing, original: 'if (isInOperation(view))', replacement: 'if (false)' },
+  'fence-two-hosts': { ...fencing, original: 'isOnHost || kind === FENCING_KIND', replacement: 'isOnHost' },
+  'fence-without-limit': { ...fencing, original: 'if (isRateLimited(view))', replacement: 'if (false)' },
+  'fence-early': { ...fencing, original: 'atMs - sinceMs >= SILENCE_MS', replacement: 'true' },
+  'fence-without-new-check': { ...powerCycle, original: 'if (blocker !== null)', replacement: 'if (false)' },
+  'fence-by-former-leader': { ...powerCycle, original: "await save('waiting for the BMC');", replacement: '' },
+  'fence-trusts-the-command': {
+    ...powerCycle,
+    original: '!wasOff && !(await confirmIfOff(name, signal))',
+    replacement: 'false',
+  },
+  'power-on-before-takeover': { ...powerCycle, original: 'needsClaim(vm) && !vm.isStranded', replacement: 'false' },
+  'power-on-never': { ...powerCycle, original: '!isWithin(TAKEOVER_MS, stepAtMs, clock.now())', replacement: 'false' },
+  'off-without-query': {
+    ...confirmation,
+    original: 'if (!(await isOff())) return false;',
+    replacement: 'await isOff();',
+  },
+  'off-for-later-claims': {
+    ...confirmation,
+    original: 'removeClaims(deps, claims, signal)',
+    replacement: 'removeClaims(deps, await listClaims(deps, name, signal), signal)',
+  },
+  'off-for-later-pins': {
+    ...confirmation,
+    original: 'planConfirmation(deps, { name, stored }, {',
+    replacement: 'planConfirmation(deps, { name, stored: await deps.store.readNode(name, signal) }, {',
+  },
+  'fence-host-that-is-off': {
+    file: `${FENCING}/service.ts`,
+    original: 'isOff !== false || ',
+    replacement: '',
+    scenario: 'a BMC that says "off" replaces the confirmation, and a faulty BMC delays no failover',
   },
   'hung-monitor-stays': {
     file: 'packages/host/src/service/ceph/restarts.ts',

@@ -23,6 +23,8 @@ export type ImageOptions = {
   readonly hasCephPackages?: boolean;
   /** Installs UEFI firmware and the TPM emulator. */
   readonly hasFirmware?: boolean;
+  /** Installs the fence agent for IPMI. Requires Debian 13 or newer. */
+  readonly hasFenceAgent?: boolean;
 };
 
 /** `install` is a shell command that adds packages to a host image. The image is cached by `name`. */
@@ -61,6 +63,7 @@ const CEPH_LAYER: Layer = {
   install: `${APT_INSTALL} --download-only ${CEPH_PACKAGES}`,
 };
 const FIRMWARE_LAYER: Layer = { name: 'firmware', install: `${APT_INSTALL} ovmf swtpm` };
+const FENCE_LAYER: Layer = { name: 'fence-agent', install: `${APT_INSTALL} fence-agents-ipmilan ipmitool` };
 
 export const command = (
   args: readonly string[],
@@ -87,7 +90,8 @@ export const provideHostImage = async (log: (line: string) => void, options: Ima
   const networkImage = options.hasNetworkd ? await addLayer(log, nodeImage, NETWORKD_LAYER) : nodeImage;
   const cephImage = options.hasCephPackages ? await addLayer(log, networkImage, CEPH_LAYER) : networkImage;
   const firmwareImage = options.hasFirmware ? await addLayer(log, cephImage, FIRMWARE_LAYER) : cephImage;
-  return options.hasLibguestfs ? await addLayer(log, firmwareImage, LIBGUESTFS_LAYER) : firmwareImage;
+  const fenceImage = options.hasFenceAgent ? await addLayer(log, firmwareImage, FENCE_LAYER) : firmwareImage;
+  return options.hasLibguestfs ? await addLayer(log, fenceImage, LIBGUESTFS_LAYER) : fenceImage;
 };
 
 /** Turns a root file system into an image, without the units that cannot work in a container. */

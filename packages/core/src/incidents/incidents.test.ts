@@ -80,9 +80,9 @@ const createCluster = ({ channel, mutes = [] }: Options = {}) => {
     const diagnoses = diagnose(evidence, incidents, nowMs);
     observed = new Map(diagnoses.map(({ scope: { key } }) => [key, observed.get(key) ?? nowMs]));
     const servedBy = { memberId: self, name: self, role: 'voter' as const };
-    const storageActions = (situation.actions ?? []).map((text) => ({ atMs: sinceMs, text }));
+    const actions = (situation.actions ?? []).map((text) => ({ atMs: sinceMs, text, host: null }));
     const view = {
-      ...{ nowMs, hasLeader, incidents, restarts, uptimeMs: 60_000, storageActions },
+      ...{ nowMs, hasLeader, incidents, restarts, uptimeMs: 60_000, actions },
       status: { members, healthChecks: checks, leaderId: hasLeader ? 'n0' : null, servedBy },
       getObservedMs: (key: string) => nowMs - (observed.get(key) ?? nowMs),
       createId: (key: string) => `${key} ${records.size}`,

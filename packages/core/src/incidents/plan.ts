@@ -25,8 +25,8 @@ export type PlanView = {
   readonly uptimeMs: number;
   readonly incidents: readonly IncidentRecord[];
   readonly restarts: Evidence['restarts'];
-  /** What Quorate has recently done to the replicated storage, one sentence each. */
-  readonly storageActions: readonly { readonly atMs: number; readonly text: string }[];
+  /** What Quorate has recently done to a host, or without one to the replicated storage, one sentence each. */
+  readonly actions: readonly { readonly atMs: number; readonly text: string; readonly host: string | null }[];
   /** Returns for how long this replica has had a diagnosis with this key. */
   readonly getObservedMs: (key: string) => number;
   /** Returns an unused ID. Replicas that have the same records get the same ID for a key. */
@@ -161,8 +161,9 @@ const buildRecord = (view: PlanView, diagnosis: Diagnosis): IncidentRecord => {
     .map(({ vm, node, atMs }) => ({ vm, node, afterMs: Math.round(atMs - sinceMs) }))
     .slice(0, MAX.vms - (before?.restarts.length ?? 0));
   // A frozen daemon can be restarted before Ceph's state shows the problem.
-  const actions = view.storageActions
-    .filter(({ atMs }) => scope.areas.includes('storage') && atMs >= sinceMs - SETTLE_MS)
+  const actions = view.actions
+    .filter(({ host }) => (host === null ? scope.areas.includes('storage') : scope.hosts.includes(host)))
+    .filter(({ atMs }) => atMs >= sinceMs - SETTLE_MS)
     .map(({ text }) => text);
   // A repeated action moves to the end, because the last sentence must describe the present.
   const allActions = [...(before?.actions ?? []), ...actions]

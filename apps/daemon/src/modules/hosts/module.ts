@@ -11,6 +11,7 @@ import { startBmcService } from './bmc/service';
 import { startDeviceHealth } from './devices/health';
 import { withReservations } from './devices/reservations';
 import { createDevicesServices } from './devices/service';
+import { type FencingContext, startFencing } from './fencing/service';
 import { startInventory } from './inventory/service';
 import { serveProbeTargets } from './network/probe-targets';
 import { createHostNetworksService } from './network/service';
@@ -29,6 +30,7 @@ type HostsContext = ContextOf<
   BmcsContext &
   OperationsContext &
   ShutdownContext &
+  FencingContext &
   ReplacementContext &
   NodeOperationsContext;
 type HostsDeps = NodeOperationsDeps & {
@@ -63,6 +65,7 @@ export const startHostsModule = (context: HostsContext, deps: HostsDeps) => {
   serveProbeTargets(context, { ...deps.nodes, pools });
   const nodes = startNodeOperations(context, deps, storageGuards);
   const { ha } = vms.services;
+  startFencing(context, { bmcs, ha, nodes: deps.nodes, storage });
   const shared = { calls, ha, inventory, listHosts, nodes: nodes.api, publishProblems, storageGuards };
   const operationsDeps = {
     ...context,

@@ -22,8 +22,11 @@ export type TrackerContext = Pick<ServiceContext, 'clock' | 'clusterId' | 'event
 
 const RECENT_EVENTS = 20;
 const EVENTS_TIMEOUT_MS = 1_000;
-/** These events say what Quorate has done about a fault of the replicated storage. */
+/** These events say what Quorate has done about a fault of a host or of the replicated storage. */
 const ACTION_TEXTS: Partial<Record<EventType, (event: QuorateEvent) => string>> = {
+  'host.fenced': ({ subject }) => `Quorate powered ${subject} off through its BMC.`,
+  'host.fence-ended': ({ subject }) => `Quorate powered ${subject} on again.`,
+  'host.fence-failed': ({ subject, detail }) => `Quorate cannot power-cycle ${subject}. ${detail}.`,
   'storage.bypassed': ({ subject }) => `Replicated storage stopped using ${subject}.`,
   'storage.returned': ({ subject }) => `Replicated storage uses ${subject} again.`,
   'storage.daemon-restarted': ({ subject, detail }) => `On ${subject}, ${detail}.`,
@@ -35,7 +38,7 @@ export const createTracker = (context: TrackerContext, journal: Journal) => {
   /** When this replica first had each of its current diagnoses. */
   let observedAtMs = new Map<string, number>();
   let isUnsettled = false;
-  let actions: { readonly eventId: string | null; readonly list: PlanView['storageActions'] } = {
+  let actions: { readonly eventId: string | null; readonly list: PlanView['actions'] } = {
     eventId: null,
     list: [],
   };
@@ -58,12 +61,13 @@ export const createTracker = (context: TrackerContext, journal: Journal) => {
     readActions: async ({ lastEventId }: ClusterStatus, signal: AbortSignal): Promise<void> => {
       const isNeeded = journal
         .incidents()
-        .some(({ untilMs, scope }) => untilMs === null && scope.areas.includes('storage'));
+        .some(({ untilMs, scope }) => untilMs === null && (scope.areas.includes('storage') || scope.hosts.length > 0));
       if (!isNeeded || lastEventId === actions.eventId) return;
       const { events } = await context.events.list({ limit: RECENT_EVENTS }, withTimeout(signal, EVENTS_TIMEOUT_MS));
       const list = events.flatMap((event) => {
         const text = ACTION_TEXTS[event.type]?.(event);
-        return text === undefined ? [] : { atMs: Date.parse(event.at), text };
+        const host = event.type.startsWith('host.') ? event.subject : null;
+        return text === undefined ? [] : { atMs: Date.parse(event.at), text, host };
       });
       actions = { eventId: lastEventId, list: list.reverse() };
     },
@@ -88,7 +92,7 @@ export const createTracker = (context: TrackerContext, journal: Journal) => {
         uptimeMs: clock.monotonic() - startedAtMs,
         incidents,
         restarts: evidence.restarts,
-        storageActions: actions.list,
+        actions: actions.list,
         getObservedMs: (key) => clock.monotonic() - (observedAtMs.get(key) ?? clock.monotonic()),
         createId: (key) => createId(key, incidents),
       };

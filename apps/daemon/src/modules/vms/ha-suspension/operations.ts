@@ -5,9 +5,15 @@ import { type HaStatus, listAwaitedNodes, MAX_HA_REASON_LENGTH } from '@quorate/
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { awaitsNodes } from '../../../platform/restore-hold';
 import { commit, type Idempotency, type Txn } from '../../../platform/store/txn';
-import { getSuspensionId, isConfirmedOff, isReplaced, mayBeDisarmed } from '../../resources/definitions/ha-suspension';
+import {
+  getSuspensionId,
+  isConfirmedOff,
+  isReplaced,
+  mayBeDisarmed,
+  type NodeFencing,
+} from '../../resources/definitions/ha-suspension';
 import { getLivenessKey } from '../../resources/definitions/node';
-import { createClaimsStore, removePin } from '../leases/claims-store';
+import { type ArbitratedClaim, createClaimsStore, removePin } from '../leases/claims-store';
 import { type HaDeps, putPermit, putReport, putState } from './deps';
 import { describeHa } from './status';
 
@@ -128,6 +134,7 @@ export const createHaOperations = (deps: HaDeps) => {
       await confirm(deps, name, caller);
       return status(caller.signal);
     },
+    confirmIfOff: confirmIfOff.bind(null, deps),
     /**
      * Records that the hosts of a lost site are powered off: the named nodes, and every former host whose name a new host
      * uses. It ignores the names of deleted nodes.
@@ -147,17 +154,52 @@ export type HaSuspension = ReturnType<typeof createHaOperations>;
 
 /** The confirmation also replaces the takeover of the node's arbitrated claims, which needs Ceph. */
 const confirm = async (deps: HaDeps, name: string, caller: Caller): Promise<void> => {
-  await writeOnce(deps, caller, () => planConfirmation(deps, name, caller));
-  const store = createClaimsStore(deps.etcd);
-  const isSilent = { kind: 'create-revision', key: getLivenessKey(name), equals: 0n } as const;
-  for (const claim of (await store.listArbitrated(caller.signal)).claims)
-    if (claim.node === name) await store.removeAll([claim], [isSilent], caller.signal);
+  const { signal } = caller;
+  await writeOnce(deps, caller, async () =>
+    planConfirmation(deps, { name, stored: await deps.store.readNode(name, signal) }, caller),
+  );
+  await removeClaims(deps, await listClaims(deps, name, signal), signal);
 };
 
-const planConfirmation = async (deps: HaDeps, name: string, caller: Caller): Promise<Txn | null> => {
-  const { events, generation, store } = deps;
+const isSilent = (node: string) => ({ kind: 'create-revision', key: getLivenessKey(node), equals: 0n }) as const;
+
+const listClaims = async ({ etcd }: HaDeps, name: string, signal: AbortSignal): Promise<ArbitratedClaim[]> =>
+  (await createClaimsStore(etcd).listArbitrated(signal)).claims.filter(({ node }) => node === name);
+
+const removeClaims = async ({ etcd }: HaDeps, claims: readonly ArbitratedClaim[], signal: AbortSignal) => {
+  for (const claim of claims) await createClaimsStore(etcd).removeAll([claim], [isSilent(claim.node)], signal);
+};
+
+/**
+ * Like `confirmOff`, if `isOff` says that the host's BMC reports it as off. The records are read before that query and
+ * compared afterward, so a process that starts later keeps its claim and its pin.
+ *
+ * @returns The result of `isOff`.
+ * @throws The errors of `isOff`, and AppError `NOT_FOUND`, or `CONFLICT` for a live node.
+ */
+const confirmIfOff = async (
+  deps: HaDeps,
+  { name, isOff }: { readonly name: string; readonly isOff: () => Promise<boolean> },
+  signal: AbortSignal,
+): Promise<boolean> => {
+  const stored = await deps.store.readNode(name, signal);
+  const claims = await listClaims(deps, name, signal);
+  if (!(await isOff())) return false;
+  // The BMC can belong to either of the two hosts with this name.
+  if (isReplaced(stored)) return true;
+  const txn = await planConfirmation(deps, { name, stored }, { actor: { name: 'its BMC' }, signal });
+  if (txn !== null) await commit(deps, { ...txn, compares: [...txn.compares, isSilent(name)] }, { signal });
+  await removeClaims(deps, claims, signal);
+  return true;
+};
+
+const planConfirmation = async (
+  deps: HaDeps,
+  { name, stored }: { readonly name: string; readonly stored: NodeFencing },
+  caller: Caller,
+): Promise<Txn | null> => {
+  const { events, generation } = deps;
   const { signal } = caller;
-  const stored = await store.readNode(name, signal);
   if (isConfirmedOff(stored, generation)) return null;
   const node = (await deps.nodes(signal)).find((candidate) => candidate.name === name);
   if (node === undefined && stored.permit === null)

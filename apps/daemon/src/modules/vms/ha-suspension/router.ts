@@ -13,7 +13,7 @@ import type { HaSuspension } from './operations';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
-    readonly ha: Omit<HaSuspension, 'confirmSiteOff' | 'waitUntilActive'>;
+    readonly ha: Omit<HaSuspension, 'confirmIfOff' | 'confirmSiteOff' | 'waitUntilActive'>;
   }
 }
 

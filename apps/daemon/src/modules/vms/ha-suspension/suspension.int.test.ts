@@ -400,3 +400,33 @@ it('adopts no suspension from a node that has joined since the restore, or from 
   expect(await sync('n2', { ...report, roster: { clusterId: 'other', nodes: [] } })).toMatchObject({ action: 'rearm' });
   expect(await readStates()).toEqual(['armed', 'armed', 'armed']);
 });
+
+it("accepts a BMC's report that a host is off, but only for the processes from before the query", async () => {
+  const { id, ha, sync, confirmation, readStates } = await suspendWithVm();
+  const arbiter = { pool: SHARED_POOL, owner: 'n1' };
+  const takeClaim = async (vmId: string): Promise<void> => {
+    await claims().take({ id: vmId, node: 'n1', run: 'first', ttlSeconds: 60, arbiter }, signal);
+    for (const { kv } of await claims().getAll(vmId, signal)) await claims().removeLease(kv, signal);
+  };
+  const listClaimed = async () => (await claims().listArbitrated(signal)).claims.map((claim) => claim.id);
+  const earlier = randomUUID();
+  const later = randomUUID();
+  await takeClaim(earlier);
+  n1.isAlive = false;
+  expect(await ha.confirmIfOff({ name: 'n1', isOff: async () => false }, signal)).toBe(false);
+  expect(await listClaimed()).toEqual([earlier]);
+  expect(await readPins(id)).toHaveLength(1);
+
+  const bootDuringQuery = async (): Promise<boolean> => {
+    await takeClaim(later);
+    await sync('n1', { ...confirmation, processes: [{ id: later, run: 'first', isDisarmed: false }] });
+    return true;
+  };
+  await ha.confirmIfOff({ name: 'n1', isOff: bootDuringQuery }, signal);
+  expect(await listClaimed()).toEqual([later]);
+  expect(await readPins(later)).toHaveLength(1);
+
+  await ha.confirmIfOff({ name: 'n1', isOff: async () => true }, signal);
+  expect(await claims().getAll(later, signal)).toEqual([]);
+  expect((await readStates())[1]).toBe('off');
+});
