@@ -6,10 +6,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { BackupRepositoryPasswordSchema, VmBackupSchema, VmBackupTaskSchema } from '@quorate/core/api/vm-backups';
+import type { TestCeph } from '@quorate/qemu/testing/ceph';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import type { Cluster } from '../harness/cluster';
 import { createVmHelpers } from '../harness/node-host';
 import { childEnv } from '../harness/paths';
+import { expectSuccess } from '../harness/run-command';
 import { runDiskCommand, withSpareMonitor } from '../harness/vm-processes';
 import { type NewVmSpec, runVmRequest, TINY_GUEST, toNewVm, waitForJob } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
@@ -38,13 +40,22 @@ export const withSteps = async <T>(context: BenchContext, use: (steps: Steps) =>
   }
 };
 
+/** Gives the node `source` the pool `ceph`. */
+const addCephPool = async (cluster: Cluster, { pool, connection: { monitors, user, secret } }: TestCeph) => {
+  const keyFile = path.join(cluster.dir, 'ceph.keyring');
+  writeFileSync(keyFile, `[client.${user}]\nkey = ${secret}\n`);
+  const options = `--type rbd --node source --ceph-pool ${pool} --monitor ${monitors} --ceph-user ${user}`;
+  const args = ['storage', 'create', 'ceph', ...options.split(' '), '--ceph-key-file', keyFile];
+  expectSuccess('the creation of the pool', await cluster.replica(0).quorate(args, { timeoutMs: TIMEOUT_MS }));
+};
+
 const createSteps = (cluster: Cluster, nodes: Nodes, dir: string) => {
   const replica = cluster.replica(0);
   const { vm: getVm } = createVmHelpers(replica);
   const request = (procedure: string, input: object) => runVmRequest(replica, { procedure, input }, TIMEOUT_MS);
   const getVmDir = async (name: string) => path.join(nodes.source.dir, 'node/vms', (await getVm(name)).metadata.id);
   const createVm = (name: string, spec: NewVmSpec = {}) =>
-    request('vms.create', toNewVm(name, { ...TINY_GUEST, node: 'source', nics: [], ...spec }));
+    request('vms.create', toNewVm(name, { ...TINY_GUEST, node: 'source', pool: 'local', nics: [], ...spec }));
   const waitForGreeting = async (name: string): Promise<void> => {
     const wait = { timeoutMs: TIMEOUT_MS, description: `the guest of ${name} to run` };
     const log = path.join(await waitFor(() => getVmDir(name), { ...wait, everyMs: 25 }), 'console.log');
@@ -57,6 +68,7 @@ const createSteps = (cluster: Cluster, nodes: Nodes, dir: string) => {
     createVm,
     getVmDir,
     waitForGreeting,
+    addCephPool: (ceph: TestCeph) => addCephPool(cluster, ceph),
     deleteVm: (name: string) => request('vms.delete', { name, confirm: name }),
     /** Starts a VM on the node `source`. Its data starts after the first MiB, which contains the guest. */
     createVmWithData: async (name: string, dataBytes: number, diskBytes = 2 * dataBytes): Promise<void> => {
@@ -92,7 +104,8 @@ const createSteps = (cluster: Cluster, nodes: Nodes, dir: string) => {
       return backup;
     },
     /** Restores a backup as the running VM `restored` on the node `source`, without waiting for the copy. */
-    startFromBackup: (id: string) => request('vmBackups.restore', { id, as: 'restored', node: 'source', start: true }),
+    startFromBackup: (id: string, pool: string) =>
+      request('vmBackups.restore', { id, as: 'restored', node: 'source', pool, start: true }),
     /** Restores a backup as the VM `restored`, and waits until all data is copied. */
     restore: (id: string, options: RestoreOptions) => restoreCompletely(cluster, { id, ...options }),
     /** Measures the CPU time of the whole cluster, including its idle load. */

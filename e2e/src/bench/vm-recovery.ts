@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { inspect } from 'node:util';
+import { hasCeph, startTestCeph } from '@quorate/qemu/testing/ceph';
 import { exitedChildrenCpuMs } from '../harness/cpu-time';
 import { hasQemu } from '../harness/vm-processes';
 import { type Benchmark, notMeasured, type ResultRow, rowWithLimit, rowWithoutTarget } from './benchmark';
@@ -73,14 +74,26 @@ const measureRestoreStart: Measure = async function* (steps, { scale, rounds }) 
       await steps.deleteVm(name);
       return elapsedMs;
     });
-  for (const [index, dataBytes] of [scale(512), scale(8_192)].entries()) {
-    await steps.createVmWithData(`vm${index}`, dataBytes);
-    const { id } = await steps.backUp(`vm${index}`, UNVERIFIED);
-    await steps.deleteVm(`vm${index}`);
-    const base = await timeUntilRunning('created', () => steps.createVm('created'));
-    const value = await timeUntilRunning('restored', () => steps.startFromBackup(id));
-    const label = `Time until a restored VM with ${formatMib(dataBytes)} runs / a new VM`;
-    yield toRatioRow(label, { value, base }, { limit: 5, format: formatMs });
+  const ceph = hasCeph ? await startTestCeph() : null;
+  try {
+    if (ceph === null) yield notMeasured('Time until a VM that is restored into Ceph runs', 'needs Ceph');
+    else await steps.addCephPool(ceph);
+    for (const [index, dataBytes] of [scale(512), scale(8_192)].entries()) {
+      await steps.createVmWithData(`vm${index}`, dataBytes);
+      const { id } = await steps.backUp(`vm${index}`, UNVERIFIED);
+      await steps.deleteVm(`vm${index}`);
+      for (const pool of ceph === null ? ['local'] : ['local', 'ceph']) {
+        const create = () => steps.createVm('created', { pool });
+        // The first VM in a pool also copies its image.
+        await create().then(() => steps.deleteVm('created'));
+        const base = await timeUntilRunning('created', create);
+        const value = await timeUntilRunning('restored', () => steps.startFromBackup(id, pool));
+        const label = `Time until a restored VM with ${formatMib(dataBytes)} runs in the pool ${pool} / a new VM`;
+        yield toRatioRow(label, { value, base }, { limit: 5, format: formatMs });
+      }
+    }
+  } finally {
+    await ceph?.stop();
   }
 };
 

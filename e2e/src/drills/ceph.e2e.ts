@@ -250,8 +250,9 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
     await type(await waitForPid('restored'), 'D', 'disk 3');
     await cli(`restore ${running?.id} --in-place --start --yes`);
     await type(await waitForPid('saved'), 'D', 'disk 2');
+    for (const name of ['saved', 'restored']) await cli(`vm wait --restore ${name}`);
     await Promise.all(['saved', 'restored'].map(remove));
-    expect(await listImages('saved')).toEqual([]);
+    await expect.poll(() => listImages('saved'), POLL).toEqual([]);
   });
 
   it('key: a VM starts after a reboot of its node while no replica runs', async () => {

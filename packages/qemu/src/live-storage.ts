@@ -29,11 +29,14 @@ export const queryNodesInUse = async (qmp: Qmp): Promise<ReadonlySet<string>> =>
       .map(withoutBackupPrefix),
   );
 
+export const hasNode = async (qmp: Qmp, name: string): Promise<boolean> =>
+  NodesSchema.parse(await qmp.run('query-named-block-nodes', { flat: true })).some(
+    (node) => node['node-name'] === name,
+  );
+
 /** Closes a block node and its files, if the node exists. Throws `QEMU_FAILED` while a device still uses the node. */
 export const closeNode = async (qmp: Qmp, name: string): Promise<void> => {
-  const nodes = NodesSchema.parse(await qmp.run('query-named-block-nodes', { flat: true }));
-  if (nodes.some((node) => node['node-name'] === name))
-    await qmp.run('blockdev-del', { 'node-name': name }, { timeoutMs: null });
+  if (await hasNode(qmp, name)) await qmp.run('blockdev-del', { 'node-name': name }, { timeoutMs: null });
 };
 
 type PlugRequest = {

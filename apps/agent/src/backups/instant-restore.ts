@@ -2,15 +2,21 @@
 
 import { isAppError } from '@quorate/core/errors/app-error';
 import { backupCalls, backupDiskFile } from '@quorate/core/vm-backups/backup-calls';
+import { withDiskServer } from '@quorate/qemu/backup/disk-server';
 import { RESTORE_BACKING } from '@quorate/qemu/disk-header';
+import type { DiskLocation } from '@quorate/qemu/disk-location';
 import { createDiskTool } from '@quorate/qemu/disk-tool';
+import { buildRestoreMap, needsRestoreMap } from '@quorate/qemu/restore-map';
+import type { StoredDisk } from '@quorate/restic/snapshot-reader';
 import type * as z from 'zod';
 import type { AgentContext } from '../context';
+import { COPY_MARGIN_BYTES } from '../vms/restore-disks';
 import type { BackupContext } from './deps';
 import { serveBackup } from './serve';
 
 /** QEMU's default, so that the complete disk is like any other standalone disk. */
 const CLUSTER_BYTES = 64 * 1_024;
+const WRITE_BYTES = 16 * 2 ** 20;
 
 /** Registers the three calls of an instant restore. */
 export const registerInstantRestoreCalls = (handle: AgentContext['handle'], context: BackupContext): void => {
@@ -56,18 +62,29 @@ const findCause = async (
 
 /** The backup is opened first, so that a restore fails before its commit if the backup is unreadable or too large. */
 const createIncompleteDisks = async (
-  { pools, repositories, searchPath }: BackupContext,
+  context: BackupContext,
   { repository, snapshotId, treeId, files }: z.output<typeof backupCalls.prepareRestore.input>,
   signal: AbortSignal,
 ): Promise<void> => {
+  const { pools, repositories, searchPath } = context;
   const tool = createDiskTool(searchPath);
   const reader = await repositories.openSnapshot(repository, { snapshotId, treeId }, signal);
   const poolBytes = new Map<string, number>();
   try {
     for (const { volume, name, sizeBytes } of files) {
-      const { extents } = await reader.openDisk({ name, sizeBytes });
-      const needsBytes = extents.reduce((bytes, { length }) => bytes + length, poolBytes.get(volume.pool.name) ?? 0);
+      const source = await reader.openDisk({ name, sizeBytes });
+      const needsBytes = source.extents.reduce(
+        (bytes, { length }) => bytes + length,
+        poolBytes.get(volume.pool.name) ?? 0,
+      );
       poolBytes.set(volume.pool.name, needsBytes);
+      if (needsRestoreMap(volume)) {
+        const mapped = { ...volume, ...(await planMappedDisk(context, source, signal)) };
+        await pools
+          .getDriver(volume.pool)
+          .createDisk({ ...mapped, needsBytes: needsBytes + COPY_MARGIN_BYTES }, signal);
+        continue;
+      }
       const disk = { format: 'qcow2', sizeBytes, base: RESTORE_BACKING, clusterBytes: CLUSTER_BYTES } as const;
       const fill = (path: string) => tool.create({ ...disk, path }, signal);
       await pools.getDriver(volume.pool).create(volume.name, fill, needsBytes);
@@ -75,4 +92,20 @@ const createIncompleteDisks = async (
   } finally {
     await reader.close();
   }
+};
+
+/** Returns the fields of `NewDisk` for a raw volume that gets its data through a restore map. */
+const planMappedDisk = async (context: BackupContext, source: StoredDisk, signal: AbortSignal) => {
+  const { sizeBytes, extents } = source;
+  const { map, tailOffset } = buildRestoreMap(sizeBytes, extents);
+  const tail = Buffer.alloc(sizeBytes - tailOffset);
+  await source.read(tail, tailOffset);
+  const fillWith = (data: Buffer, offset: number) => async (target: DiskLocation) => {
+    if (data.length === 0) return;
+    await withDiskServer({ ...context, signal }, { ...target, isWritable: true }, async (disk) => {
+      for (let start = 0; start < data.length; start += WRITE_BYTES)
+        await disk.write(data.subarray(start, start + WRITE_BYTES), offset + start);
+    });
+  };
+  return { sizeBytes, fill: fillWith(tail, tailOffset), restoreMap: { sizeBytes: map.length, fill: fillWith(map, 0) } };
 };

@@ -12,6 +12,7 @@ import {
 import type { VmSpec, Volume } from '@quorate/core/vms/vm';
 import { type GuestArchitecture, getVmSettings } from '@quorate/core/vms/vm-settings';
 import { mkdir, readFile, rm } from '@quorate/kit/isolated-fs';
+import { diskNode } from '@quorate/qemu/arguments';
 import { flushDisk } from '@quorate/qemu/backup/restore-stream';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
@@ -202,7 +203,7 @@ const readVariableStore = async (context: Context, { spec, dir, qmp }: LockedVm)
   if (qmp === null || (await openOnlineVariableStore(qmp)) === null) return readSmallVolume(tools, store);
   let previous: Buffer | undefined;
   for (let attempt = 0; attempt < MAX_READ_ATTEMPTS; attempt += 1) {
-    await flushDisk({ qmp, dir }, FIRMWARE_VARS_SLOT, tools.signal);
+    await flushDisk({ qmp, dir }, diskNode(FIRMWARE_VARS_SLOT), tools.signal);
     const content = await readSmallVolume(tools, store);
     if (previous?.equals(content)) return content;
     previous = content;

@@ -30,6 +30,8 @@ export type NewDisk = PoolEntry & {
   readonly needsBytes?: number | undefined;
   /** Writes and flushes the content with a QEMU tool that does not create the disk again, such as `convert -n`. */
   readonly fill?: (disk: DiskLocation) => Promise<void>;
+  /** Makes the disk an incomplete volume with this restore map. Only for a driver that has `restores`. */
+  readonly restoreMap?: Pick<NewDisk, 'sizeBytes' | 'fill'>;
 };
 
 /** The part of `PoolDriver` that the VM service uses. Its methods do not check that the pool is available. */
@@ -41,6 +43,16 @@ export type VmPoolDriver = {
   readonly requireSpace?: (bytes: number) => Promise<void>;
   /** Returns true if writes to the volume fail for lack of space. Throws a system error if that is unknown. */
   readonly isFull: (name: string) => Promise<boolean>;
+  /**
+   * Present if an instant restore needs a restore map (`@quorate/qemu/restore-map`). The driver lists, describes and
+   * removes an incomplete volume like any other, but nothing can open it by its name before `complete`.
+   */
+  readonly restores?: {
+    readonly isComplete: (name: string) => Promise<boolean>;
+    readonly complete: (name: string) => Promise<void>;
+    /** Throws while a process has the map open. */
+    readonly removeMap: (name: string) => Promise<void>;
+  };
 };
 
 /**

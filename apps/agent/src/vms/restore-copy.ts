@@ -10,16 +10,18 @@ import { MAX_CHANGE_ERROR_LENGTH } from '@quorate/core/vms/change-result';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import type { SlottedDisk } from '@quorate/core/vms/vm-disks';
 import { untilAborted } from '@quorate/kit/abort';
+import { randomHex } from '@quorate/kit/ids';
 import { abortOnHang } from '@quorate/kit/isolated-directories';
 import { open } from '@quorate/kit/isolated-fs';
-import { FILES } from '@quorate/qemu/arguments';
+import { diskNode, FILES } from '@quorate/qemu/arguments';
 import { flushDisk, isIoError, releaseStream, streamDisk, withOfflineNode } from '@quorate/qemu/backup/restore-stream';
 import { getBlockDriver } from '@quorate/qemu/block-drivers/volumes';
 import { buildDiskNodeArguments } from '@quorate/qemu/hardware/devices';
 import type { Qmp } from '@quorate/qemu/qmp';
+import { needsRestoreMap, restoreMapNode } from '@quorate/qemu/restore-map';
 import type { ManagedVm } from './managed-vm';
 import { requireQemu } from './power';
-import { dropCachedPages, findIncompleteDisks } from './restore-disks';
+import { dropCachedPages, findIncompleteDisks, isPoolLow, listRestoreMaps } from './restore-disks';
 import { createCopyTurns } from './restore-state';
 
 type Target = { readonly id: string; readonly restoreId: string };
@@ -81,6 +83,8 @@ export const createRestoreCopies = (vms: ReadonlyMap<string, ManagedVm>) => {
         // The cluster releases the backup and the old disks next, so the final headers must be durable.
         for (const disk of getRestoringDisks(spec)) await syncFile(vm, disk, async () => undefined);
         await releaseStreams(vm, signal);
+        for (const { volume } of getRestoringDisks(spec))
+          await vm.context.getDriver(volume.pool).restores?.removeMap(volume.name);
         return { isComplete: true };
       } catch (error) {
         vm.restore.update(spec, { state: 'waiting', detail: toDetail(error) });
@@ -133,6 +137,7 @@ const guardFlush = async (vm: ManagedVm, { volume }: SlottedDisk, flush: () => P
 
 const syncFile = (vm: ManagedVm, disk: SlottedDisk, flush: () => Promise<void>): Promise<void> =>
   guardFlush(vm, disk, async () => {
+    if (needsRestoreMap(disk.volume)) return flush();
     const path = vm.context.getPath(disk.volume);
     const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
     try {
@@ -201,7 +206,7 @@ const requireRestoring = ({ vm, spec }: Copy): void => {
 
 /** Returns true if the pool has space and the VM has a turn. A copy that waits for space gives up its turn. */
 const mayCopy = async ({ vm: { context, restore }, spec, turns }: Copy, { volume }: SlottedDisk): Promise<boolean> => {
-  if (context.spaceGuard.isCrowding(spec) || (await context.spaceGuard.isLow(volume))) {
+  if (context.spaceGuard.isCrowding(spec) || (await isPoolLow(context, volume))) {
     turns.release(spec.id);
     restore.update(spec, { state: 'waiting', detail: `storage pool ${volume.pool.name} is nearly full` });
     return false;
@@ -250,23 +255,34 @@ const copyOffline = async ({ vm, spec, turns, signal: lockSignal }: Copy, disk: 
   const access = await getBlockDriver(disk.volume).prepare(disk.volume, { path, ha: spec.ha });
   if (!access.isDirect) await dropCachedPages(context, path, lockSignal);
   const nodeArgs = buildDiskNodeArguments({ ...disk, base: null, access, isIncomplete: true }, context.getPath);
+  // This process must not outlive a takeover either. It has no claim, so it never fences a client that is connected.
+  const run = { name: `quorate-restore-${randomHex(6)}`, spec };
+  await context.fencing.fence({ ...spec, ha: false }, async () => undefined);
+  const aroundOpen = async (openDisk: () => Promise<Qmp>): Promise<Qmp> => {
+    const qmp = await context.fencing.record(run, [disk.volume, ...listRestoreMaps([disk])], openDisk);
+    await context.fencing.requireNoOtherRun(run);
+    return qmp;
+  };
   await abortOnHang([path], lockSignal, (signal) => {
     let flushedAtMs = context.clock.monotonic();
     const use = (qmp: Qmp) => {
       const saveProgress = async (): Promise<void> => {
         if (context.clock.monotonic() - flushedAtMs < OFFLINE_FLUSH_MS) return;
-        await guardFlush(vm, disk, () => flushDisk({ qmp, dir }, disk.slot, signal));
+        await guardFlush(vm, disk, () => flushDisk({ qmp, dir }, getStreamNode(disk), signal));
         flushedAtMs = context.clock.monotonic();
       };
       return copyDisk({ vm, spec, turns, signal }, { qmp, disk, saveProgress });
     };
-    return withOfflineNode({ system, searchPath, dir, nodeArgs }, use, signal);
-  });
+    return withOfflineNode({ system, searchPath, dir, nodeArgs, aroundOpen }, use, signal);
+  }).finally(() => context.fencing.release(run));
 };
+
+const getStreamNode = ({ slot, volume }: SlottedDisk): string =>
+  needsRestoreMap(volume) ? restoreMapNode(slot) : diskNode(slot);
 
 type DiskCopy = { readonly qmp: Qmp; readonly disk: SlottedDisk; readonly saveProgress?: () => Promise<void> };
 
-const copyDisk = (copy: Copy, { qmp, disk, saveProgress }: DiskCopy): Promise<void> => {
+const copyDisk = async (copy: Copy, { qmp, disk, saveProgress }: DiskCopy): Promise<void> => {
   const { vm, spec, signal } = copy;
   const { restore } = vm;
   const disks = getRestoringDisks(spec);
@@ -277,12 +293,13 @@ const copyDisk = (copy: Copy, { qmp, disk, saveProgress }: DiskCopy): Promise<vo
     await saveProgress?.();
     if (!(await mayCopy(copy, disk))) return false;
     // A new job first skips the data that is already copied, which does not show that a problem has ended.
-    const percent = Math.floor((100 * (startBytes + offsetBytes)) / sum(disks));
+    const percent = Math.floor((100 * (startBytes + Math.min(offsetBytes, disk.sizeBytes))) / sum(disks));
     const hasAdvanced = offsetBytes > (lastOffsetBytes ?? offsetBytes);
     if (hasAdvanced && percent >= (restore.getReport(spec)?.percent ?? 0)) restore.advance(spec, percent);
     lastOffsetBytes = offsetBytes;
     return true;
   };
-  const request = { dir: vm.dir, slot: disk.slot, onProgress };
-  return streamDisk(qmp, { ...request, syncFile: (flush) => syncFile(vm, disk, flush) }, signal);
+  const request = { dir: vm.dir, slot: disk.slot, node: getStreamNode(disk), onProgress };
+  await streamDisk(qmp, { ...request, syncFile: (flush) => syncFile(vm, disk, flush) }, signal);
+  await vm.context.getDriver(disk.volume.pool).restores?.complete(disk.volume.name);
 };

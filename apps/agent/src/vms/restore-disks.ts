@@ -1,19 +1,23 @@
-/** Finds the disks of a VM that still depend on a backup. The header of each disk decides that, and not a record. */
+/** Finds the disks of a VM that still depend on a backup. Each disk's header or name decides that, and not a record. */
 
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getRestoringDisks } from '@quorate/core/vm-backups/instant-restore';
-import type { VmSpec } from '@quorate/core/vms/vm';
+import type { VmSpec, Volume } from '@quorate/core/vms/vm';
 import type { SlottedDisk } from '@quorate/core/vms/vm-disks';
 import { exec } from '@quorate/kit/exec';
 import { resolveBacking } from '@quorate/qemu/disk-chain';
 import { hasRestoreBacking } from '@quorate/qemu/disk-header';
+import { needsRestoreMap, toRestoreMapName } from '@quorate/qemu/restore-map';
 import type { VmContext } from './deps';
 import type { createRestoreState } from './restore-state';
 
 type StartingVm = {
-  readonly context: Pick<VmContext, 'clock' | 'getPath'>;
+  readonly context: Pick<VmContext, 'clock' | 'getDriver' | 'getPath'>;
   readonly restore: ReturnType<typeof createRestoreState>;
 };
+
+/** A copy leaves this much free in a pool that blocks all guests when it is full. */
+export const COPY_MARGIN_BYTES = 256 * 2 ** 20;
 
 const SOURCE_TIMEOUT_MS = 20_000;
 const SOURCE_POLL_MS = 10;
@@ -21,16 +25,40 @@ const SOURCE_POLL_MS = 10;
 /**
  * Returns the disks whose copy has not finished. The other disks of the restore are valid and standalone.
  *
- * @throws The errors of `resolveBacking`.
+ * @throws The errors of `resolveBacking` and of the pool.
  */
-export const findIncompleteDisks = async ({ getPath }: Pick<VmContext, 'getPath'>, spec: VmSpec) => {
+export const findIncompleteDisks = async (
+  { getDriver, getPath }: Pick<VmContext, 'getDriver' | 'getPath'>,
+  spec: VmSpec,
+) => {
   const incomplete: SlottedDisk[] = [];
   for (const disk of getRestoringDisks(spec)) {
-    // `resolveBacking` explains why a disk cannot be read.
-    if (await hasRestoreBacking(getPath(disk.volume)).catch(() => false)) incomplete.push(disk);
+    const { restores } = getDriver(disk.volume.pool);
+    // `resolveBacking` explains why a file cannot be read.
+    const isIncomplete =
+      restores === undefined
+        ? await hasRestoreBacking(getPath(disk.volume)).catch(() => false)
+        : !(await restores.isComplete(disk.volume.name));
+    if (isIncomplete) incomplete.push(disk);
     else await resolveBacking(disk, getPath);
   }
   return incomplete;
+};
+
+/** Returns the volumes that QEMU opens in addition to these incomplete disks. */
+export const listRestoreMaps = (disks: readonly SlottedDisk[]): Volume[] =>
+  disks.flatMap(({ volume }) => (needsRestoreMap(volume) ? { ...volume, name: toRestoreMapName(volume.name) } : []));
+
+/** Returns true if a copy must not write to the volume now. The space guard watches only pools that store files. */
+export const isPoolLow = async ({ getDriver, spaceGuard }: VmContext, volume: Volume): Promise<boolean> => {
+  if (!needsRestoreMap(volume)) return spaceGuard.isLow(volume);
+  try {
+    await getDriver(volume.pool).requireSpace?.(COPY_MARGIN_BYTES);
+    return false;
+  } catch (error) {
+    if (isAppError(error, 'POOL_FULL')) return true;
+    throw error;
+  }
 };
 
 /**

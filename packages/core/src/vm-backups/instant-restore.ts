@@ -1,6 +1,5 @@
 /** The rules for a VM whose disks are still being copied from a backup. The functions are pure. */
 import { AppError } from '../errors/app-error';
-import { getPoolCapabilities } from '../storage/pool-types';
 import { getOwnedVolumes, includesVolume, type RestoreReport, type VmSpec, type Volume } from '../vms/vm';
 import { getAttachedDisks, type SlottedDisk } from '../vms/vm-disks';
 
@@ -8,22 +7,11 @@ type Request = { readonly id: string; readonly backup: string; readonly copyFirs
 
 /**
  * Returns the field `restore` for a VM that gets these disks from a backup, or undefined if all of them are copied
- * before the VM can start. Only a file can have the backup as its backing file.
+ * before the VM can start.
  */
 export const planInstantRestore = (spec: VmSpec, { id, backup, copyFirst }: Request): VmSpec['restore'] => {
-  const slots = getAttachedDisks(spec).flatMap(({ slot, volume }) =>
-    getPoolCapabilities(volume.pool).storesFiles ? [slot] : [],
-  );
+  const slots = getAttachedDisks(spec).map(({ slot }) => slot);
   return copyFirst || slots.length === 0 ? undefined : { id, backup, slots };
-};
-
-/** Returns a warning for each pool whose disks delay the start although the user has not requested that. */
-export const getCopyFirstWarnings = ({ disks }: VmSpec, { copyFirst }: Pick<Request, 'copyFirst'>) => {
-  const pools = disks.flatMap(({ volume: { pool } }) => (getPoolCapabilities(pool).storesFiles ? [] : [pool.name]));
-  return [...new Set(copyFirst ? [] : pools)].map((pool) => ({
-    code: 'INSTANT_RESTORE_UNAVAILABLE',
-    message: `Storage pool ${pool} does not support instant restore, so its disks are copied before the VM can start.`,
-  }));
 };
 
 /** Returns the disks that the VM's instant restore copies in the background. Some may already be complete. */

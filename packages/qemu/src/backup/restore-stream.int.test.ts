@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createLatch, raceAbort } from '@quorate/kit/abort';
@@ -10,6 +10,7 @@ import { createDiskTool } from '../disk-tool';
 import { canChangeUser, confinementArguments } from '../guest-users';
 import { buildDiskNodeArguments } from '../hardware/devices';
 import type { Qmp } from '../qmp';
+import { buildRestoreMap, restoreMapNode, toRestoreMapName, toRestoringName } from '../restore-map';
 import { installedQemu, TEST_SEARCH_PATH } from '../testing/installed';
 import { startExportServer } from './export-server';
 import { startNbdServer } from './nbd-server';
@@ -78,6 +79,38 @@ it('keeps the writes and discards of the guest, and stores a thin disk before QE
   expect(statSync(path).size).toBeLessThan(DATA_BYTES + MIB);
 });
 
+it('gives a raw volume with a restore map every write and zero, and then closes the map', async () => {
+  const { dir, content, serve, withDisk } = await createRestore();
+  await serve();
+  const volume = { pool: { name: 'ceph', type: 'rbd', path: 'vms' }, name: 'disk', format: 'raw' } as const;
+  const path = join(dir, toRestoringName('disk'));
+  writeFileSync(path, Buffer.alloc(SIZE_BYTES));
+  writeFileSync(
+    join(dir, toRestoreMapName('disk')),
+    buildRestoreMap(SIZE_BYTES, [{ offset: 0, length: DATA_BYTES }]).map,
+  );
+  const disk = { slot: 0, volume, sizeBytes: SIZE_BYTES, image: null, isIncomplete: true };
+  const nodeArgs = buildDiskNodeArguments(disk, ({ name }) => join(dir, name));
+  await withDisk(async (qmp) => {
+    const send = (command: string) =>
+      qmp.run('human-monitor-command', { 'command-line': `qemu-io disk0 "${command}"` });
+    for (const command of ['write -P 9 4k 4k', 'write -P 9 1M 4k', 'write -z -u 1M 2M', 'discard 3M 1M'])
+      await send(command);
+    const request = { dir, slot: 0, node: restoreMapNode(0), onProgress: async () => true };
+    await streamDisk(qmp, { ...request, syncFile: (flush) => flush() }, signal);
+    await releaseStream(qmp, 0, signal);
+    expect(JSON.stringify(await qmp.run('query-named-block-nodes'))).not.toMatch(/restore-(map|source)0/);
+    await send('write -P 9 8k 4k');
+  }, nodeArgs);
+  expect(
+    readFileSync(path).equals(
+      Buffer.from(content)
+        .fill(9, 4_096, 12_288)
+        .fill(0, MIB, 3 * MIB),
+    ),
+  ).toBe(true);
+});
+
 it('continues when the backup is served again', async () => {
   const { content, serve, withDisk, stream, readDisk } = await createRestore();
   const blocked = createLatch<null>();
@@ -137,7 +170,7 @@ it('replaces an NBD server that an interrupted flush has left, and leaves none b
   await withDisk(async (qmp) => {
     await startExportServer({ qmp, dir });
     await qmp.run('block-export-add', { type: 'nbd', id: 'flush-disk0', 'node-name': 'disk0' });
-    await flushDisk({ qmp, dir }, 0, signal);
+    await flushDisk({ qmp, dir }, 'disk0', signal);
     expect(await qmp.run('query-block-exports')).toEqual([]);
     await startExportServer({ qmp, dir });
   });
@@ -150,7 +183,7 @@ it('flushes a disk while it is being copied', async () => {
     const job = { 'job-id': 'restore-disk0', device: 'disk0', 'auto-finalize': false };
     await qmp.run('block-stream', { ...job, speed: 1 });
     const onProgress = async () => {
-      await flushDisk({ qmp, dir }, 0, signal);
+      await flushDisk({ qmp, dir }, 'disk0', signal);
       await qmp.run('block-job-set-speed', { device: job['job-id'], speed: 0 }).catch(() => undefined);
       return true;
     };

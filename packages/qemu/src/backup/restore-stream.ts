@@ -11,15 +11,18 @@ import { diskNode, FILES, restoreSourceNode } from '../arguments';
 import { toToolError } from '../disk-tool';
 import { toDiskError } from '../disks';
 import { findProgram } from '../import/sandbox';
-import { closeNode } from '../live-storage';
+import { closeNode, hasNode } from '../live-storage';
 import { listenForMonitor } from '../process';
 import type { Qmp } from '../qmp';
+import { describeUnmappedDisk, restoreMapNode } from '../restore-map';
 import { openExport, type Process, removeExportSocket, startExportServer } from './export-server';
 
 type StreamRequest = {
   /** The VM's directory, in which QEMU runs. */
   readonly dir: string;
   readonly slot: number;
+  /** The qcow2 node. Default: the disk's own node. */
+  readonly node?: string;
   /** Called about once a second with the position of the copy. The job pauses while it returns false. */
   readonly onProgress: (offsetBytes: number) => Promise<boolean>;
   /**
@@ -34,6 +37,8 @@ type OfflineRequest = {
   readonly searchPath: string;
   readonly dir: string;
   readonly nodeArgs: readonly string[];
+  /** Must call `open`, in which QEMU starts and opens the node without writing to it. */
+  readonly aroundOpen?: (open: () => Promise<Qmp>) => Promise<Qmp>;
 };
 
 const JobsSchema = z.array(z.object({ id: z.string(), status: z.string(), 'current-progress': z.number() }));
@@ -49,7 +54,7 @@ export const isIoError = (error: unknown): boolean =>
   isAppError(error) ? error.data['isIoError'] === true : (error as NodeJS.ErrnoException | null)?.code === 'EIO';
 
 /**
- * Makes QEMU write the cached metadata of a disk and sync its file. QMP has no command for that, and the monitor's
+ * Makes QEMU write the cached metadata of a block node and sync its file. QMP has no command for that, and the monitor's
  * `qemu-io` hides the errors of a flush, so the request is sent to a read-only NBD export. This stops QEMU's only
  * NBD server, so no backup or migration may be using that server. A restore and the VM's lock both ensure that.
  *
@@ -57,8 +62,7 @@ export const isIoError = (error: unknown): boolean =>
  *
  * @throws AppError `POOL_FULL` or `QEMU_FAILED`.
  */
-export const flushDisk = async ({ qmp, dir }: Process, slot: number, signal: AbortSignal): Promise<void> => {
-  const name = diskNode(slot);
+export const flushDisk = async ({ qmp, dir }: Process, name: string, signal: AbortSignal): Promise<void> => {
   const options = { signal, timeoutMs: null };
   // This also removes the export. QEMU rejects the command if no server is running.
   const stopServer = () => qmp.run('nbd-server-stop', {}, { timeoutMs: null }).catch(() => undefined);
@@ -71,18 +75,20 @@ export const flushDisk = async ({ qmp, dir }: Process, slot: number, signal: Abo
     await client.flush().finally(client.close);
   } catch (error) {
     if (signal.aborted || !isAppError(error, 'QEMU_FAILED') || isIoError(error)) throw error;
-    throw toDiskError(`failed to flush disk ${slot}: ${error.message}`);
+    throw toDiskError(`failed to flush ${name}: ${error.message}`);
   } finally {
     await raceAbort(stopServer(), signal).finally(() => removeExportSocket(dir));
   }
 };
 
-/** Removes the backup's node of a complete disk, if it exists. */
+/** Closes the backup and the restore map of a complete disk, if they are open. */
 export const releaseStream = async (qmp: Qmp, slot: number, signal: AbortSignal): Promise<void> => {
   const id = jobId(slot);
   const jobs = JobsSchema.parse(await qmp.run('query-jobs', {}, { signal }));
   // A call of `streamDisk` can have started another job just after the disk became complete.
   if (jobs.some((job) => job.id === id)) await qmp.run('job-cancel', { id }, { signal });
+  if (await hasNode(qmp, restoreMapNode(slot)))
+    await qmp.run('blockdev-reopen', { options: [describeUnmappedDisk(slot)] }, { signal, timeoutMs: null });
   await closeNode(qmp, restoreSourceNode(slot));
 };
 
@@ -93,7 +99,7 @@ export const releaseStream = async (qmp: Qmp, slot: number, signal: AbortSignal)
  * @throws AppError `POOL_FULL` or `QEMU_FAILED`.
  */
 export const streamDisk = async (qmp: Qmp, request: StreamRequest, signal: AbortSignal): Promise<void> => {
-  const { dir, slot, onProgress, syncFile } = request;
+  const { dir, slot, node = diskNode(slot), onProgress, syncFile } = request;
   const id = jobId(slot);
   const run = (command: string, args = {}) => qmp.run(command, args, { signal, timeoutMs: null });
   const findJob = async () => JobsSchema.parse(await run('query-jobs')).find((job) => job.id === id);
@@ -107,7 +113,7 @@ export const streamDisk = async (qmp: Qmp, request: StreamRequest, signal: Abort
       await run(mayWrite ? 'job-resume' : 'job-pause', { id }).catch(() => undefined);
     if (job.status === 'pending') {
       // QEMU removes the backing file without a flush, so after a crash the copied clusters would read as zeros.
-      await syncFile(() => flushDisk({ qmp, dir }, slot, signal));
+      await syncFile(() => flushDisk({ qmp, dir }, node, signal));
       await run('job-finalize', { id });
     }
     return null;
@@ -120,7 +126,7 @@ export const streamDisk = async (qmp: Qmp, request: StreamRequest, signal: Abort
   try {
     if ((await findJob()) === undefined) {
       end = undefined;
-      await run('block-stream', { 'job-id': id, device: diskNode(slot), 'auto-finalize': false });
+      await run('block-stream', { 'job-id': id, device: node, 'auto-finalize': false });
     }
     const { error } = await qmp.until(advance, { signal, everyMs: POLL_MS });
     if (error !== undefined) throw toDiskError(`failed to copy disk ${slot}: ${error}`);
@@ -135,7 +141,7 @@ export const streamDisk = async (qmp: Qmp, request: StreamRequest, signal: Abort
  * @throws AppError `QEMU_FAILED`, or `IN_USE` if another process has locked the disk.
  */
 export const withOfflineNode = async (
-  { system, searchPath, dir, nodeArgs }: OfflineRequest,
+  { system, searchPath, dir, nodeArgs, aroundOpen = (open) => open() }: OfflineRequest,
   use: (qmp: Qmp) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> => {
@@ -149,17 +155,22 @@ export const withOfflineNode = async (
   ];
   const kill = new AbortController();
   const options = { cwd: dir, env: { PATH: searchPath }, timeoutMs: MAX_RUN_MS, signal: kill.signal };
-  const exited = exec(program, args, options).then(toToolError, (error: unknown) => error);
+  let exited: Promise<unknown> | undefined;
   const waitForExit = (ms: number) => Promise.race([exited, delay(ms, null, { ref: false })]);
-  let qmp: Qmp | null = null;
-  try {
+  let qmp = null as Qmp | null;
+  const open = async (): Promise<Qmp> => {
+    signal.throwIfAborted();
+    exited = exec(program, args, options).then(toToolError, (error: unknown) => error);
     qmp = await monitor.accept(async () => (await waitForExit(0)) === null, signal);
     if (qmp === null) throw await exited;
     // QEMU connects before it opens the disk, so its output explains a closed monitor.
     await qmp.run('query-status', {}, { signal, timeoutMs: null }).catch(async (error: unknown) => {
       throw (isAppError(error, 'QEMU_FAILED') && (await waitForExit(QUIT_TIMEOUT_MS))) || error;
     });
-    await use(qmp);
+    return qmp;
+  };
+  try {
+    await use(await aroundOpen(open));
   } finally {
     // A clean exit saves the progress. QEMU cannot exit while a read waits for the backup.
     void qmp?.run('quit').catch(() => undefined);

@@ -39,7 +39,7 @@ export const RBD_BLOCK_DRIVER: BlockDriver = {
   listWritablePaths: () => [],
   // A raw image has no header.
   validate: async () => null,
-  prepare: async () => ({ isDirect: false }),
+  prepare: async () => ({ isDirect: true }),
   describe: (volume, { getPath }) => toUncachedOptions(getPath(volume)),
   open: (live, { name, volume }, isWritable) =>
     openRbdNode(live, volume, { 'node-name': name, ...(isWritable ? { discard: 'unmap' } : { 'read-only': true }) }),

@@ -13,6 +13,7 @@ import { getVmSettings, type SomeVmSettings, type VmSettings } from '@quorate/co
 import { diskNode, FILES, restoreSourceNode } from '../arguments';
 import { getBlockDriver } from '../block-drivers/volumes';
 import type { FileAccess } from '../disk-access';
+import { describeMappedDisk, needsRestoreMap } from '../restore-map';
 import { deviceOption, jsonOption, PAUSE_ON_DISK_ERROR, type Properties } from './options';
 
 type GetPath = (volume: Volume) => string;
@@ -191,8 +192,11 @@ const describeRestoreSource = (slot: number): Properties => ({
 /** Returns the QEMU arguments that open the block node `diskNode(slot)`. QEMU must run in the VM's directory. */
 export const buildDiskNodeArguments = (disk: PreparedDisk, getPath: GetPath): string[] => {
   const { slot, volume, base, access, isIncomplete } = disk;
+  const source = isIncomplete ? jsonOption('-blockdev', describeRestoreSource(slot)) : [];
+  if (isIncomplete && needsRestoreMap(volume))
+    return [...source, ...jsonOption('-blockdev', describeMappedDisk(disk, getPath))];
   return [
-    ...(isIncomplete ? jsonOption('-blockdev', describeRestoreSource(slot)) : []),
+    ...source,
     ...jsonOption('-blockdev', {
       'node-name': diskNode(slot),
       ...getBlockDriver(volume).describe(volume, { getPath, base, access }),

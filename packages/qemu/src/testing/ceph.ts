@@ -53,7 +53,7 @@ cluster_addr = ${host}
 osd_data = ${dir}/osd$id
 osd_objectstore = ${copies === 1 ? 'memstore' : 'bluestore'}
 bluestore_block_size = ${2 ** 30}
-memstore_device_bytes = ${4 * 2 ** 30}
+memstore_device_bytes = ${16 * 2 ** 30}
 `;
 
 type CephOptions = {

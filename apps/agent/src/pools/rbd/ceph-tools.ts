@@ -6,6 +6,7 @@ import type { PoolLocation } from '@quorate/core/vms/vm';
 import { CONNECT_TIMEOUT_SECONDS, NO_RESPONSE, type RadosRequest } from '@quorate/host/rados/client';
 import { type ExecOptions, exec } from '@quorate/kit/exec';
 import { toJsonPath } from '@quorate/qemu/disk-location';
+import { RESTORING_PREFIX, toRestoringName } from '@quorate/qemu/restore-map';
 import * as z from 'zod';
 import type { CephLogin } from './connections';
 
@@ -44,8 +45,15 @@ const NamesSchema = z.array(z.string());
 
 /** Returns a volume's name in Ceph. RBD reserves "@" for snapshots, and no image is in qcow2 format. */
 export const toImageName = (volume: string): string => volume.replaceAll('@', '=').replace(/\.qcow2$/, '.rbd');
-/** The inverse of `toImageName`. */
-export const toVolumeName = (image: string): string => image.replaceAll('=', '@').replace(/\.rbd$/, '.qcow2');
+/** The inverse of `toImageName`. The image of an unfinished restore counts as the volume that it will become. */
+export const toVolumeName = (image: string): string =>
+  image
+    .replace(RESTORING_PREFIX, '')
+    .replaceAll('=', '@')
+    .replace(/\.rbd$/, '.qcow2');
+
+/** A client stays connected while a restore renames its image, so the earlier name comes first. */
+const toImageNames = (volume: string): string[] => [toRestoringName(volume), volume].map(toImageName);
 
 /**
  * Creates a `POOL_UNUSABLE` error. Jobs retry while Ceph is unavailable, because Ceph can start later than
@@ -141,8 +149,12 @@ export const createCephTools = (pool: PoolLocation, searchPath: string, getLogin
     addKey: (name: string, key: string) => send({ op: 'add_key', name, key }),
     removeKey: (name: string, key: string) => send({ op: 'remove_key', name, key }),
     /** Returns the addresses of the clients that have a volume open. Ceph drops a silent client after 30 seconds. */
-    listWatchers: async (name: string): Promise<string[]> =>
-      NamesSchema.parse(await send({ op: 'list_watchers', name: toImageName(name) })),
+    listWatchers: async (name: string): Promise<string[]> => {
+      const addresses: string[] = [];
+      for (const image of toImageNames(name))
+        addresses.push(...NamesSchema.parse(await send({ op: 'list_watchers', name: image })));
+      return [...new Set(addresses)];
+    },
     /** Makes Ceph reject every request of one client. */
     blocklist: async (address: string, seconds: number): Promise<void> => {
       // An address without a nonce would match all clients on that host.
@@ -151,7 +163,9 @@ export const createCephTools = (pool: PoolLocation, searchPath: string, getLogin
       await send({ op: 'blocklist', address, seconds });
     },
     /** Releases a volume's exclusive lock if this client has it. The client must be blocklisted. */
-    breakLock: (name: string, address: string) => send({ op: 'break_lock', name: toImageName(name), address }),
+    breakLock: async (name: string, address: string): Promise<void> => {
+      for (const image of toImageNames(name)) await send({ op: 'break_lock', name: image, address });
+    },
     /** Writes the first `sizeBytes` bytes of a file to the start of a volume, with a single request. */
     writeOnce: async (name: string, file: string, sizeBytes: number): Promise<void> => {
       const args = ['-f', 'raw', '-t', 'none', '-c', `write -q -s ${basename(file)} 0 ${sizeBytes}`, getPath(name)];

@@ -8,6 +8,7 @@ import { stat, truncate } from '@quorate/kit/isolated-fs';
 import { findStandaloneQcow2Problem } from '@quorate/qemu/disk-header';
 import type { DiskLocation } from '@quorate/qemu/disk-location';
 import { openOfflineDisk } from '@quorate/qemu/disks';
+import { toRestoreMapName, toRestoringName } from '@quorate/qemu/restore-map';
 import type { DriverContext, PoolDriver } from '../driver';
 import { readSpace, requireNotFull } from './ceph-status';
 import { type CephTools, createCephTools } from './ceph-tools';
@@ -15,14 +16,18 @@ import type { CephConnections } from './connections';
 import type { RbdFencing } from './fencing';
 import {
   copyImage,
+  createDiskImages,
   createImage,
   describeImage,
   describeImages,
+  findCurrentName,
   growImage,
+  hasImage,
   type ImageContext,
   listNames,
   OBJECT_BYTES,
   readInfo,
+  removeIfPresent,
   removeImage,
   requireSpace,
   sweepImages,
@@ -73,6 +78,12 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
     openOffline: (volume, tools) => openOfflineDisk(locate(volume), tools),
     // Ceph blocks writes to a full pool instead of failing them.
     isFull: async () => false,
+    restores: {
+      isComplete: (name) => withPool(() => hasImage(context, name)),
+      complete: (name) =>
+        withPool(async () => void (await ceph.rbd(['rename', ...[toRestoringName(name), name].map(ceph.toSpec)]))),
+      removeMap: (name) => afterReleases(() => removeIfPresent(context, toRestoreMapName(name))),
+    },
     requireReadable: () => withPool(() => requireNotFull(ceph)),
     mark: () => withPool(() => testRbdPool(pool, ceph).then(() => true)),
     unmark: () => connections.forget(pool),
@@ -94,12 +105,13 @@ export const createRbdDriver = (pool: PoolLocation, rbdContext: RbdContext): Poo
     },
     requireSpace: (bytes) => withPool(() => requireSpace(context, bytes)),
     names: () => withPool(() => listNames(context)),
-    fileSize: (name) => withPool(async () => (await readInfo(context, name))?.size ?? null),
+    fileSize: (name) =>
+      withPool(async () => (await readInfo(context, await findCurrentName(context, name)))?.size ?? null),
     describe: (name) => withPool(() => describeImage(context, name)),
     describeAll: (names) => withPool(() => describeImages(context, names)),
     isOpen,
     isInUse: ({ name }) => isOpen(name),
-    createDisk: (disk, signal) => withPool(() => createImage(context, disk, signal)),
+    createDisk: (disk, signal) => withPool(() => createDiskImages(context, disk, signal)),
     copy: (names, signal) => withPool(() => copyImage(context, names, signal)),
     create: (name, fill, needsBytes) =>
       withPool(async () => {

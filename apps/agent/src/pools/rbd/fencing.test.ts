@@ -17,7 +17,7 @@ it("blocklists the previous client of an HA VM only if the node has the VM's lea
       return ['ab old-run web.raw 192.0.2.1:0/7'];
     },
     removeKey: async () => steps.push('forget'),
-    breakLock: async () => steps.push('unlock'),
+    breakLock: async () => void steps.push('unlock'),
     blocklist: async (address) => void steps.push(`blocklist ${address}`),
   };
   const createTools = vi.spyOn(cephTools, 'createCephTools').mockReturnValue(ceph as cephTools.CephTools);

@@ -5,10 +5,11 @@ import type { FoundVolume } from '@quorate/core/storage/pool-calls';
 import { formatBytes } from '@quorate/core/text/format';
 import type { PoolLocation } from '@quorate/core/vms/vm';
 import { randomHex } from '@quorate/kit/ids';
+import { toRestoreMapName, toRestoringName } from '@quorate/qemu/restore-map';
 import * as z from 'zod';
 import type { NewDisk } from '../driver';
 import { readSpace } from './ceph-status';
-import { type CephTools, toVolumeName } from './ceph-tools';
+import { type CephTools, toImageName, toVolumeName } from './ceph-tools';
 
 export type ImageContext = { readonly pool: PoolLocation; readonly ceph: CephTools; readonly nowMs: () => number };
 
@@ -32,6 +33,14 @@ const UsageSchema = z.object({ images: z.array(z.object({ name: z.string(), used
 /** Returns the sorted names of all volumes. */
 export const listNames = async ({ ceph }: ImageContext): Promise<string[]> =>
   (await ceph.listImages()).map(toVolumeName).sort();
+
+/** Returns true if an image can be opened by this name. Ceph's list can still have its old name after a crash. */
+export const hasImage = async ({ ceph }: ImageContext, name: string): Promise<boolean> =>
+  (await ceph.readObject(`rbd_id.${toImageName(name)}`)).version !== '0';
+
+/** Returns the name that a volume has now, which is another one until its instant restore is complete. */
+export const findCurrentName = async (context: ImageContext, name: string): Promise<string> =>
+  (await hasImage(context, toRestoringName(name))) ? toRestoringName(name) : name;
 
 /** Returns a volume's size in bytes and its parent, or null if the volume does not exist. */
 export const readInfo = async ({ ceph }: ImageContext, name: string) => {
@@ -69,8 +78,9 @@ const toFoundVolume = (name: string, info: z.infer<typeof InfoSchema>, usage: Ma
 
 /** Implements `PoolDriver.describe`. */
 export const describeImage = async (context: ImageContext, name: string): Promise<FoundVolume | null> => {
-  const info = await readInfo(context, name);
-  return info && toFoundVolume(name, info, await readUsage(context, [context.ceph.toSpec(name)]));
+  const current = await findCurrentName(context, name);
+  const info = await readInfo(context, current);
+  return info && toFoundVolume(name, info, await readUsage(context, [context.ceph.toSpec(current)]));
 };
 
 /** Implements `PoolDriver.describeAll` with two commands for the whole pool. */
@@ -95,11 +105,18 @@ const deleteImage = async ({ ceph }: ImageContext, name: string): Promise<void> 
   await ceph.rbd(['rm', '--no-progress', ceph.toSpec(name)], options);
 };
 
+/** Deletes an image, and starts no process if the image does not exist. */
+export const removeIfPresent = async (context: ImageContext, name: string): Promise<void> => {
+  if (await hasImage(context, name)) await deleteImage(context, name);
+};
+
 /** Deletes a volume with its snapshots. Throws `IN_USE` for a base image that has clones. */
 export const removeImage = async (context: ImageContext, name: string): Promise<void> => {
   const { ceph } = context;
   if ((await ceph.rbd(['children', ceph.toSpec(name)], { allowsMissing: true })).trim() !== '')
     throw new AppError('IN_USE', { message: `volume ${name} has clones in Ceph` });
+  // The map goes first, because a removal is repeated only while the volume exists.
+  for (const part of [toRestoreMapName(name), toRestoringName(name)]) await removeIfPresent(context, part);
   await deleteImage(context, name);
 };
 
@@ -163,6 +180,15 @@ export const growImage = async (context: ImageContext, name: string, sizeBytes: 
 };
 
 /** Implements `PoolDriver.createDisk`. */
+export const createDiskImages = async (context: ImageContext, disk: NewDisk, signal: AbortSignal): Promise<void> => {
+  const { name, restoreMap } = disk;
+  if (restoreMap === undefined) return createImage(context, disk, signal);
+  if (await hasImage(context, name)) return;
+  await createImage(context, { ...disk, name: toRestoringName(name) }, signal);
+  await createImage(context, { ...restoreMap, name: toRestoreMapName(name), format: 'raw' }, signal);
+};
+
+/** Creates one image atomically, unless it exists. */
 export const createImage = (context: ImageContext, disk: NewDisk, signal: AbortSignal): Promise<void> =>
   publishImage(context, disk, async (name) => {
     const { rbd, toSpec, getPath } = context.ceph;

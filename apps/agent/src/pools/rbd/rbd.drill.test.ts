@@ -7,6 +7,7 @@ import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/cep
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { testImports } from '../../testing/import-suite';
 import { openPoolNode, testVms, testVolumes } from '../../testing/pool-suite';
+import { testRestores } from '../../testing/restore-suite';
 import { createCephTools } from './ceph-tools';
 import type { CephLogin } from './connections';
 
@@ -29,6 +30,7 @@ describe.runIf(hasCeph)('an RBD pool', { timeout: 240_000 }, () => {
   testVolumes(open);
   testVms(open);
   describe('with imports', () => testImports(open));
+  describe('with an instant restore', () => testRestores(open));
 
   it('takes a snapshot of a VM that also has a disk in a directory', async () => {
     const { call, createVm, newVolume, boot, attach } = await open();

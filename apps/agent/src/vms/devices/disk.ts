@@ -11,7 +11,7 @@ import { queryDeviceIds } from '@quorate/qemu/hot-plug';
 import { closeNode, plugDisk, queryNodesInUse, requestDiskRemoval, setDiskLimits } from '@quorate/qemu/live-storage';
 import type { Qmp } from '@quorate/qemu/qmp';
 import type { VmContext } from '../deps';
-import { dropCachedPages, findIncompleteDisks } from '../restore-disks';
+import { dropCachedPages, findIncompleteDisks, listRestoreMaps } from '../restore-disks';
 import type { Device, DeviceVm } from './device';
 import {
   canOpen,
@@ -40,7 +40,10 @@ export const DISK_DEVICE: Device = {
         ...(hasIoThread ? buildIoThreadArguments() : []),
         ...buildDiskArguments(withBootIso(spec, bootIso), disks, context.getPath),
       ],
-      writableVolumes: spec.disks.map(({ volume }) => volume),
+      writableVolumes: [
+        ...spec.disks.map(({ volume }) => volume),
+        ...listRestoreMaps(disks.filter((disk) => disk.isIncomplete)),
+      ],
     };
   },
   attach: async (vm, qmp, spec) => {
@@ -61,8 +64,8 @@ const readDiskIo = async (context: VmContext) => {
 };
 
 /** Validates the headers of all attached disks, and then prepares each disk for writing. */
-const prepareDisks = async ({ getPath }: VmContext, spec: VmSpec, hasIoUring = false) => {
-  const incomplete = await findIncompleteDisks({ getPath }, spec);
+const prepareDisks = async ({ getDriver, getPath }: VmContext, spec: VmSpec, hasIoUring = false) => {
+  const incomplete = await findIncompleteDisks({ getDriver, getPath }, spec);
   const validated = await Promise.all(
     getAttachedDisks(spec).map(async (disk) => {
       const isIncomplete = incomplete.some(({ slot }) => slot === disk.slot);

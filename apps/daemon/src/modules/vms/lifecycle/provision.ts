@@ -12,11 +12,7 @@ import { toClonedNicRequest } from '@quorate/core/networks/nic-options';
 import { getRequiredCapabilities } from '@quorate/core/placement/capabilities';
 import { getOmittedDeviceWarnings, requireUsableDevices } from '@quorate/core/placement/device-assignment';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import {
-  getCopyFirstWarnings,
-  planInstantRestore,
-  requireRestoreComplete,
-} from '@quorate/core/vm-backups/instant-restore';
+import { planInstantRestore, requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore';
 import { listFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/vms/firmware';
 import type { TaskKindName } from '@quorate/core/vms/task-kinds';
 import { getSlot, getVolumePrefix, type PoolLocation, type VmSpec, type Volume } from '@quorate/core/vms/vm';
@@ -290,7 +286,6 @@ const planRestore = async (deps: VmsDeps, input: RestoreRequest, context: Reques
       ...restored.warnings,
       ...getOmittedDeviceWarnings(template.devices.passthrough, name),
       ...getExcludedDiskWarnings(emptyDisks),
-      ...getCopyFirstWarnings(copied, input),
     ],
     allocationGuard: cluster.inventory.allocationGuard,
   };

@@ -10,7 +10,7 @@ import { getOmittedDeviceWarnings } from '@quorate/core/placement/device-assignm
 import { isAllowed } from '@quorate/core/projects/project-limits';
 import { withCondition } from '@quorate/core/resources/metadata';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
-import { getCopyFirstWarnings, planInstantRestore } from '@quorate/core/vm-backups/instant-restore';
+import { planInstantRestore } from '@quorate/core/vm-backups/instant-restore';
 import { seedCalls } from '@quorate/core/vms/seed-calls';
 import {
   getOwnedVolumes,
@@ -240,11 +240,7 @@ const planFromBackup = async (
   const lostDisks = getAllDisks(current).filter(({ slot }) => !spec.disks.some((disk) => disk.slot === slot));
   const copied = withoutSlots(spec, restored.excludedSlots);
   const diskChanges = restored.changes.map((disk) => ({ ...disk, pool: fallbacks.get(disk.pool)?.name ?? disk.pool }));
-  const warnings = [
-    ...restored.warnings,
-    ...getExcludedDiskWarnings(diskChanges),
-    ...getCopyFirstWarnings(copied, request),
-  ];
+  const warnings = [...restored.warnings, ...getExcludedDiskWarnings(diskChanges)];
   const changes = [
     ...[...fallbacks].map(([from, to]) => `VM ${name} uses storage pool ${to.name} instead of ${from}.`),
     ...(current.ha && !spec.ha ? [`VM ${name} no longer has high availability, because its pool is not shared.`] : []),

@@ -9,11 +9,7 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import { isAllowed } from '@quorate/core/projects/project-limits';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
-import {
-  getCopyFirstWarnings,
-  listReleasedVolumes,
-  planInstantRestore,
-} from '@quorate/core/vm-backups/instant-restore';
+import { listReleasedVolumes, planInstantRestore } from '@quorate/core/vm-backups/instant-restore';
 import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
 import { requireSourceIsOff } from '@quorate/core/vms/import-confirmation';
 import { getSlot, getVolumePrefix, type VmSpec, type Volume, VolumeSchema } from '@quorate/core/vms/vm';
@@ -185,7 +181,7 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
   const { node } = stopped.record;
   const cluster = await readPlacementState(deps, signal);
   const volumeSuffix = randomHex(4);
-  const { spec, volumes, changes, excludedSlots, warnings } = planRestoredSpec(record.spec, template, volumeSuffix);
+  const { spec, volumes, changes, warnings } = planRestoredSpec(record.spec, template, volumeSuffix);
   validateDisks(spec, spec.disks);
   const pools = [...new Set(volumes.map(({ pool }) => pool.name))].map((name) => ({ name, bytes: 0 }));
   const { id: backup, start, copyFirst = false } = input;
@@ -196,12 +192,7 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
   return {
     ...stopped,
     payload: { backup, seed, volumeSuffix, start, copyFirst, originalPools: template.originalPools ?? [] },
-    warnings: [
-      ...warnings,
-      ...getDiskWarnings(record.spec, changes),
-      ...getExcludedDiskWarnings(changes),
-      ...getCopyFirstWarnings(withoutSlots(spec, excludedSlots), input),
-    ],
+    warnings: [...warnings, ...getDiskWarnings(record.spec, changes), ...getExcludedDiskWarnings(changes)],
     plannedSpec: spec,
   };
 };
