@@ -3,7 +3,7 @@
  * as disks. The tiny guest's keys C, W and D count, write and read a number.
  */
 
-import { appendFileSync, rmSync, truncateSync } from 'node:fs';
+import { appendFileSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import path from 'node:path';
 import { poolKind } from '@quorate/core/api/pools';
 import { isTaskOpen, TaskSchema } from '@quorate/core/api/tasks';
@@ -109,6 +109,15 @@ describe.runIf(hasCeph && hasQemu())('replicated storage', { timeout: 2 * TIMEOU
 
   it('stores a new VM by default, with HA', async () => {
     pid = await createVm('web');
+    await writeNext();
+  });
+
+  it('migrates the VM between hosts that have their own Ceph users', async () => {
+    const readUser = () => /"user":"([^"]+)"/.exec(readFileSync(`/proc/${pid}/cmdline`, 'utf8'))?.[1];
+    expect(readUser()).toMatch(/^quorate\.quorate-0\./);
+    await cli('vm migrate web --node quorate-1');
+    pid = await waitForPid('web');
+    expect(readUser()).toMatch(/^quorate\.quorate-1\./);
     await writeNext();
   });
 

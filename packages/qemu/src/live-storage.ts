@@ -20,6 +20,14 @@ const BlocksSchema = z.array(
 );
 const IoThreadsSchema = z.array(z.object({ id: z.string() }));
 const NodesSchema = z.array(z.object({ 'node-name': z.string() }));
+const FilesSchema = z.array(z.object({ drv: z.string(), file: z.string() }));
+const RbdOptionsSchema = z.object({ user: z.string() });
+
+/** Returns the Ceph user of each open RBD image. A process cannot change it while the image is open. */
+export const queryCephUsers = async (qmp: Qmp): Promise<string[]> =>
+  FilesSchema.parse(await qmp.run('query-named-block-nodes', { flat: true }))
+    .filter(({ drv }) => drv === 'rbd')
+    .map(({ file }) => RbdOptionsSchema.parse(JSON.parse(file.replace(/^json:/, ''))).user);
 
 /** Returns the names of the block nodes that a device of the guest uses. */
 export const queryNodesInUse = async (qmp: Qmp): Promise<ReadonlySet<string>> =>

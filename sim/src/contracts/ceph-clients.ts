@@ -21,6 +21,7 @@ import { processStartTime } from '@quorate/kit/process-info';
 import { FILES } from '@quorate/qemu/arguments';
 import { toBlockOptions } from '@quorate/qemu/disk-location';
 import { detachedLauncher, type Helper } from '@quorate/qemu/launcher';
+import { queryCephUsers } from '@quorate/qemu/live-storage';
 import { connectMonitor, isAlive, type QemuProcess } from '@quorate/qemu/process';
 
 type NodeOptions = {
@@ -59,25 +60,25 @@ export const openCephNode = async (options: NodeOptions) => {
   return { ...options, ceph, signal, track, close };
 };
 
-/** Starts a QEMU without a guest on a new image. `write` changes the image's size, which requires its lock. */
-const startQemu = async ({ ceph, dir: agentDir, signal, track }: CephNode) => {
-  const name = `run-${randomHex(4)}`;
+/** Starts a QEMU without a guest, by default on a new image. `write` changes the image's size, which requires its lock. */
+export const startQemu = async ({ ceph, dir: agentDir, signal, track }: CephNode, image?: string) => {
+  const name = image ?? `run-${randomHex(4)}`;
   const dir = join(agentDir, name);
   mkdirSync(dir);
-  await ceph.rbd(['create', `--size=${MIB}B`, ceph.toSpec(name)]);
+  if (image === undefined) await ceph.rbd(['create', `--size=${MIB}B`, ceph.toSpec(name)]);
   const node = JSON.stringify({ ...toBlockOptions({ path: ceph.getPath(name), format: 'raw' }), 'node-name': 'disk' });
   const args = `-S -nodefaults -machine none -display none -qmp unix:${FILES.monitor},server=on,wait=off`.split(' ');
   const options = { cwd: dir, env: { PATH: SEARCH_PATH }, logFile: join(dir, FILES.log) };
   const qemu = await track(await execDetached('qemu-system-x86_64', [...args, '-blockdev', node], options));
   const qmp = await connectMonitor(dir, qemu, signal);
   assert.ok(qmp);
-  let size = MIB;
+  let size = image === undefined ? MIB : 16 * MIB;
   const write = () => {
     size += MIB;
     return qmp.run('block_resize', { 'node-name': 'disk', size }, { timeoutMs: null });
   };
   await write();
-  return { ...qemu, name, write };
+  return { ...qemu, name, write, listUsers: () => queryCephUsers(qmp) };
 };
 
 /** Starts two QEMU processes with claim files, and their heartbeat program. */

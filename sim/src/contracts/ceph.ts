@@ -11,8 +11,9 @@ import { readDaemons, readFsid, readSpace } from '@quorate/agent/pools/rbd/ceph-
 import { HOST_CALLS, type HostCallInput, type HostCallName, type HostCallOutput } from '@quorate/core/api/host-service';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { type CephChange, type CephState, RELEASED_RATIOS } from '@quorate/core/storage/ceph';
+import { toHostUser } from '@quorate/core/storage/keys';
 import { callHostService } from '@quorate/host/service/socket';
-import { type CephNode, cephClientContract, openCephNode } from './ceph-clients';
+import { type CephNode, cephClientContract, openCephNode, startQemu } from './ceph-clients';
 
 export type CephHost = {
   readonly name: string;
@@ -32,6 +33,8 @@ export type CephSubject = {
 
 const fsid = '5e1f0c3a-7b52-4d0e-9c41-2f6a8d93b7e4';
 const GROUPS = 64;
+const STAYING_USER = toHostUser('staying', '00000000');
+const LEAVING_USER = toHostUser('leaving', '11111111');
 
 const call = async <Name extends HostCallName>(host: CephHost, name: Name, input: HostCallInput<Name>) => {
   const output = await host.run(() => callHostService(host.serviceDir, { name, input }, new AbortController().signal));
@@ -59,8 +62,10 @@ const untilGroups = (subject: CephSubject, counts: { readonly clean?: number; re
     return placementGroups === GROUPS && isDeepStrictEqual(actual, { ...none, ...counts });
   });
 
-const onNode = async ({ hosts: [a], until, signalOsds }: CephSubject, run: (node: CephNode) => Promise<void>) => {
-  const connection = await call(a, 'readCephConnection', { fsid });
+const onNode = async (subject: CephSubject, run: (node: CephNode) => Promise<void>, user = STAYING_USER) => {
+  const { hosts, until, signalOsds } = subject;
+  const [a] = hosts;
+  const connection = await call(a, 'readCephConnection', { fsid, user });
   await a.run(async () => {
     const dir = mkdtempSync(join(tmpdir(), 'quorate-node-'));
     const node = await openCephNode({ dir, connection, until, signalOsds });
@@ -104,6 +109,33 @@ export const cephContract: Record<string, (subject: CephSubject) => Promise<void
         subject.hosts.map(({ address }) => address),
       );
     }),
+
+  'hands an image to another user, and revokes only the logins of one user': (subject) => {
+    const listUsers = async () => (await call(subject.hosts[1], 'listCephUsers', { fsid })).users;
+    const run = async (leaving: CephNode, staying: CephNode): Promise<void> => {
+      const { user, secret } = staying.connection;
+      assert.notEqual(leaving.connection.secret, secret);
+      const source = await startQemu(leaving);
+      const [address = ''] = await staying.ceph.listWatchers(source.name);
+      // As in a live migration, the target gets the lock from a running process of another user.
+      const target = await startQemu(staying, source.name);
+      assert.deepEqual([await source.listUsers(), await target.listUsers()], [[LEAVING_USER], [STAYING_USER]]);
+      const survivor = await startQemu(leaving);
+      await leaving.ceph.requireLogin();
+      for (const _ of ['first', 'repeated']) await change(subject, { kind: 'removeUser', user: LEAVING_USER });
+      assert.deepEqual(await listUsers(), [{ user, secret }]);
+      await assert.rejects(leaving.ceph.requireLogin(), /rejected the user or its key/);
+      // Only the packet filter or the blocklist ends an open connection.
+      await survivor.write();
+      await staying.ceph.blocklist(address, 60);
+      assert.equal((await staying.ceph.listWatchers(source.name)).includes(address), false);
+      await staying.ceph.requireLogin();
+      await target.write();
+      const recreated = await call(subject.hosts[0], 'readCephConnection', { fsid, user: LEAVING_USER });
+      assert.notEqual(recreated.secret, leaving.connection.secret);
+    };
+    return onNode(subject, (leaving) => onNode(subject, (staying) => run(leaving, staying)), LEAVING_USER);
+  },
 
   ...Object.fromEntries(
     Object.entries(cephClientContract).map(([title, run]) => [title, (subject: CephSubject) => onNode(subject, run)]),

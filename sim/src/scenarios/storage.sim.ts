@@ -1,14 +1,18 @@
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { DEFAULT_STORAGE_POOL } from '@quorate/core/api/storage';
+import { RECOVERY_USER, SHARED_USER } from '@quorate/core/storage/keys';
+import { runOn } from '../cluster/api';
 import { startCephVmCluster } from '../cluster/ceph-vms';
 import { startCluster } from '../cluster/cluster';
 import { untilTask } from '../cluster/tasks';
 import { createVm, installVms, runVmJob, untilNoLeftovers, untilRunning } from '../cluster/vms';
 import { cutPower, freezeProcess, isolate } from '../faults';
-import { sleep } from '../kernel/world';
+import { callIn, sleep } from '../kernel/world';
 import { cephClusters } from '../models/ceph/cluster';
+import { KEY } from '../models/ceph/commands';
 import { installHostService } from '../models/host-service/install';
-import { MINUTE, SECOND, scenario, until } from '../scenario';
+import { MINUTE, SECOND, scenario, until, untilEqual } from '../scenario';
 import { violate } from '../timeline';
 import { watch, watchHostSafety } from '../workloads/host-safety';
 import { publishKernel, startUpdate, untilInService } from '../workloads/host-updates';
@@ -62,6 +66,57 @@ scenario('an HA VM on replicated storage migrates, fails over and is deleted wit
   assert.ok(await runVmJob(cluster, 'delete', () => vms.delete.mutate({ name, confirm: name })));
   await untilNoLeftovers(cluster);
 });
+
+scenario(
+  'each host has its own Ceph key, which is revoked with the host, and the shared key goes once it is unused',
+  async () => {
+    const cluster = await startCephVmCluster();
+    const { api } = cluster;
+    const [ceph = assert.fail()] = cephClusters.values();
+    const pool = DEFAULT_STORAGE_POOL;
+    const readUser = (index: number) =>
+      runOn(
+        cluster.host(index),
+        () => /client[^\]]+/.exec(readFileSync(`/var/lib/quorate/node/ceph/${pool}.conf`, 'utf8'))?.[0] ?? '',
+      );
+    const shared = `client.${SHARED_USER}`;
+    assert.equal(ceph.users.has(shared), false);
+
+    await cluster.startNode();
+    await cluster.startNode();
+    const nodes = cluster.hosts.map(({ name }) => name);
+    await until('the pool has the new nodes', () => api.pools.update.mutate({ name: pool, spec: { nodes } }));
+
+    // Without the storage's record, the nodes use the pool's stored key, as they do in version 0.5.0.
+    const { etcd, etcdProcess = assert.fail() } = cluster.host(0);
+    const success = [{ kind: 'delete', range: { key: '/quorate/v1/hosts/storage', end: '' } }] as const;
+    await callIn(etcdProcess, () => etcd?.commit({ kind: 'txn', txn: { compares: [], success, failure: [] } }));
+    ceph.users.set(shared, KEY);
+    await api.pools.update.mutate({ name: pool, spec: { ceph: { user: SHARED_USER, secret: KEY } } });
+    const guest = await createVm(cluster, 'web', { ha: true, pool, node: 'host-0' });
+    assert.equal(await readUser(0), shared);
+    await api.storage.attach.mutate({ pool });
+    await sleep(2 * MINUTE);
+    assert.equal((await api.pools.get.query({ name: pool })).spec.ceph?.user, RECOVERY_USER);
+    assert.equal(ceph.users.has(shared), true);
+    assert.ok(await runVmJob(cluster, 'migrate', () => api.vms.migrate.mutate({ name: 'web', node: 'host-1' })));
+    await until('the shared key is revoked', () => !ceph.users.has(shared), 2 * MINUTE);
+
+    const users = await Promise.all([0, 1, 2, 3, 4].map(readUser));
+    const listUsers = () => [...ceph.users.keys()].filter((user) => user.startsWith(`${shared}.`)).sort();
+    assert.deepEqual(listUsers(), users);
+    await api.hosts.remove.mutate({ name: 'host-4' });
+    cluster.retire(cluster.host(4));
+    const old = cluster.host(3);
+    cluster.retire(old);
+    const replace = () => api.hostReplacements.start.mutate({ name: old.name, confirm: old.name });
+    await until('the replacement starts', replace, MINUTE);
+    await untilEqual(listUsers, users.slice(0, 3), MINUTE);
+    const { counter } = guest;
+    await until('the guest writes', () => guest.counter > counter);
+    assert.equal(guest.bootCount, 1);
+  },
+);
 
 const startStorageCluster = async () => {
   const cluster = await startCluster({ install: [installVms, installHostService] });

@@ -4,16 +4,19 @@
  */
 
 import { join } from 'node:path';
+import { listOpenedVolumes } from '@quorate/core/placement/devices';
+import { cephUsersCall } from '@quorate/core/storage/rbd';
 import { firmwareCalls } from '@quorate/core/vms/firmware';
 import { seedCalls } from '@quorate/core/vms/seed-calls';
 import type { SignedVm } from '@quorate/core/vms/signed-vm';
-import type { VmSpec } from '@quorate/core/vms/vm';
+import { getOwnedVolumes, type VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls, vmStreams } from '@quorate/core/vms/vm-calls';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
 import { abandonDuringOutage } from '@quorate/kit/outage';
 import { readProcessStartTime } from '@quorate/kit/process-info';
 import { FILES } from '@quorate/qemu/arguments';
+import { queryCephUsers } from '@quorate/qemu/live-storage';
 import type { Qmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import { omitIfUnchanged } from '../client/copies-digest';
@@ -290,6 +293,16 @@ const registerReadCalls = ({ handle, serve }: ServiceContext, { get, list }: VmT
       return latest === undefined ? [] : [{ ...latest, id: record.spec.id, busyCpus: getBusyCpus(previous, latest) }];
     }),
   }));
+  handle(cephUsersCall, async ({ pool }) => {
+    const usesPool = (spec: VmSpec): boolean =>
+      [...getOwnedVolumes(spec), ...listOpenedVolumes(spec)].some((volume) => volume.pool.name === pool);
+    const listUsers = async (vm: ManagedVm): Promise<string[]> => {
+      const { activeRun, record } = vm;
+      if (activeRun === null || ![record.spec, activeRun.run.spec].some(usesPool)) return [];
+      return queryCephUsers(activeRun.qmp ?? vm.throwInvalidState('its process does not respond'));
+    };
+    return { users: [...new Set((await Promise.all(list().map(listUsers))).flat())] };
+  });
   handle(vmCalls.consoleLog, async ({ id, maxBytes }) => ({ text: get(id).serial.tail(maxBytes).toString() }));
   serve(vmStreams.serial, async ({ id }) => get(id).serial.view());
   serve(vmStreams.vnc, async ({ id }) => {

@@ -152,7 +152,7 @@ const describeProblem = (problem: KitProblem): string => {
     case 'older-key':
       return 'The cluster key has changed since this kit was created. Create a new kit with "quorate cluster recovery-kit create --to FILE".';
     case 'older-storage':
-      return 'Replicated storage was enabled after this kit was created. Create a new kit with "quorate cluster recovery-kit create --to FILE".';
+      return 'Replicated storage got its key after this kit was created. Create a new kit with "quorate cluster recovery-kit create --to FILE".';
     default:
       return assertNever(problem);
   }

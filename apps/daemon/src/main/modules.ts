@@ -183,7 +183,10 @@ type GuestModulesDeps = Pick<Modules, 'cluster' | 'data'> &
 /** Starts the modules that run VMs, from the nodes up to site recovery. Each one takes what it needs from the others. */
 const startGuestModules = (context: ReplicaContext, { backup, ...given }: GuestModulesDeps) => {
   // Replicated storage and the VM service start later. These functions are only called for requests.
-  const storageGuards: Pick<StoragePort, 'readPool'> = { readPool: (signal) => hosts.storageGuards.readPool(signal) };
+  const storageGuards: Pick<StoragePort, 'readPool' | 'readHostKey'> = {
+    readPool: (signal) => hosts.storageGuards.readPool(signal),
+    readHostKey: (request, signal) => hosts.storageGuards.readHostKey(request, signal),
+  };
   const findUnmanagedReader = (id: string): string | undefined => vms.findUnmanagedReader(id);
 
   const nodes = startNodesModule(context, given.cluster);

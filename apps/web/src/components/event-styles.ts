@@ -122,6 +122,7 @@ export const EVENT_STYLES: Readonly<Record<EventType, EventStyle>> = {
   'storage.daemon-restarted': { icon: HardDrive, before: 'Host', after: 'restarted a Ceph daemon' },
   'storage.bypassed': { icon: HardDrive, before: 'Replicated storage stopped using', after: '' },
   'storage.returned': { icon: HardDrive, before: 'Replicated storage uses', after: 'again' },
+  'storage.key-revoked': { icon: KeyRound, before: 'The Ceph key of', after: 'was revoked' },
   'storage.address-changed': { icon: HardDrive, before: 'Ceph on', after: 'has a new address' },
   'node.removed': { icon: UserMinus, before: 'Host', after: 'was removed' },
   'upgrade.completed': { icon: ArrowUpCircle, before: 'Upgrade', after: 'completed' },

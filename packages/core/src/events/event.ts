@@ -129,6 +129,7 @@ export const EVENT_TYPES = [
   'storage.daemon-restarted',
   'storage.bypassed',
   'storage.returned',
+  'storage.key-revoked',
 ] as const;
 export const EventTypeSchema = z.enum(EVENT_TYPES);
 export type EventType = z.infer<typeof EventTypeSchema>;

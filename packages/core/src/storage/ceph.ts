@@ -7,6 +7,7 @@ import { MemberNameSchema } from '../cluster/member';
 import { HostTextSchema, hostCall } from '../hosts/call';
 import { RESERVED_FIELD } from '../hosts/devices';
 import { DiskSelectionSchema } from '../hosts/disks';
+import { POOL_USER_PATTERN, SHARED_USER } from './keys';
 import { CephConnectionSchema } from './rbd';
 
 /** The only pool in Ceph. The storage pool that refers to it can have any name. */
@@ -167,9 +168,10 @@ const MonitorsSchema = z.array(z.ipv4()).min(1).max(MAX_MONITORS);
 const NewMemberSchema = ClusterSchema.extend({ name: MemberNameSchema, address: z.ipv4(), peers: PeersSchema });
 const AdminKeySchema = z.object({ adminKey: CephConnectionSchema.shape.secret });
 const DoneSchema = z.object({});
+const PoolUserSchema = z.string().regex(POOL_USER_PATTERN);
 
 const CephChangeSchema = z.discriminatedUnion('kind', [
-  /** Creates the pool and its user. Later calls raise the number of placement groups to match the OSDs. */
+  /** Creates the pool. Later calls raise the number of placement groups to match the OSDs. */
   z.strictObject({ kind: z.literal('createPool') }),
   /** Lets Ceph move the data off an OSD. The OSD keeps serving until then. */
   z.strictObject({ kind: z.literal('startRemoval'), uuid: OsdUuidSchema }),
@@ -178,6 +180,8 @@ const CephChangeSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('finishRemoval'), uuid: OsdUuidSchema }),
   /** It is not applied if the other monitors would have no quorum. */
   z.strictObject({ kind: z.literal('removeMonitor'), name: MemberNameSchema }),
+  /** Deletes a user of the pool. Its open connections keep their access. */
+  z.strictObject({ kind: z.literal('removeUser'), user: PoolUserSchema }),
   z.strictObject({ kind: z.literal('setMaintenance'), host: MemberNameSchema, isOn: z.boolean() }),
   /** Ends the current bypass, and starts this one. It is not applied if data would become unavailable. */
   z.strictObject({ kind: z.literal('setBypass'), bypass: BypassSchema.nullable() }),
@@ -286,7 +290,17 @@ export const cephCalls = {
     z.object({ latencyMs: z.number().nullable() }),
     READ_TIMEOUT_MS,
   ),
-  /** Returns the settings of the user that may access only the pool. */
-  readCephConnection: hostCall(ClusterSchema, CephConnectionSchema, READ_TIMEOUT_MS),
+  /** Returns the settings of a user that may access only the pool, and creates it if needed. Version 0.5.0 names no user. */
+  readCephConnection: hostCall(
+    ClusterSchema.extend({ user: PoolUserSchema.default(SHARED_USER) }),
+    CephConnectionSchema,
+    READ_TIMEOUT_MS,
+  ),
+  /** Returns the users that `readCephConnection` has created. A replica never logs their keys. */
+  listCephUsers: hostCall(
+    ClusterSchema,
+    z.object({ users: z.array(z.object({ user: PoolUserSchema, secret: CephConnectionSchema.shape.secret })) }),
+    READ_TIMEOUT_MS,
+  ),
 };
 export type CephCallInput<Name extends keyof typeof cephCalls> = z.output<(typeof cephCalls)[Name]['input']>;

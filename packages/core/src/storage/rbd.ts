@@ -43,6 +43,13 @@ export type CephDaemons = z.infer<typeof CephDaemonsSchema>;
 /** Asks the monitors of a pool where Ceph's daemons listen. Throws `POOL_UNUSABLE`. */
 export const cephDaemonsCall = nodeCall('pool.ceph-daemons', z.object({ pool: PoolLocationSchema }), CephDaemonsSchema);
 
+/** Lists the Ceph users of the running VMs that have a volume in a pool. Throws if one of their processes does not respond. */
+export const cephUsersCall = nodeCall(
+  'pool.ceph-users',
+  z.object({ pool: ComputeNameSchema }),
+  z.object({ users: z.array(z.string()) }),
+);
+
 /** Returns the context with which a pool's key is encrypted. */
 export const cephSecretContext = (pool: string): string => `ceph/${pool}`;
 

@@ -13,7 +13,7 @@ import type { Process, Program } from '../../kernel/process';
 import { cancel, schedule, sleep, world } from '../../kernel/world';
 import { note } from '../../timeline';
 import { type Command, isRead, runCommand } from './commands';
-import { connect, isFailure, poll } from './connect';
+import { connect, isAuthorized, isFailure, poll } from './connect';
 import { CephError, type Client, type Pool } from './pool';
 
 /** The monitors commit their changes at most once per `paxos_propose_interval`. This is Ceph's default. */
@@ -51,7 +51,7 @@ const serve = async (client: Client, request: RadosRequest | RawCommandRequest):
   if (request.op === 'test_login') {
     const works = () =>
       pool.ceph.listReachable(process.host, { isRead: true }).length > 0 && pool.ceph.locate('rbd_directory').isActive;
-    return (await poll(LOGIN_TIMEOUT_MS, works)) === true;
+    return (await poll(LOGIN_TIMEOUT_MS, works)) === true && isAuthorized(pool.ceph, client.login);
   }
   const isQuery = request.op === 'command';
   if (!isQuery) await sleep(world.random.between(...COMMIT_MS));

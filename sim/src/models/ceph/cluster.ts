@@ -86,6 +86,8 @@ export class CephCluster {
   /** The flags `noout` and `noup`, by the name of a CRUSH bucket or an OSD. */
   readonly flags = new Map<string, string>();
   readonly keys = new Map<string, string>();
+  /** The key of each user, by a name such as `client.quorate`. */
+  readonly users = new Map<string, string>();
   readonly ratios = { nearfull: 0.85, backfillfull: 0.9, full: 0.95 };
   pool: { readonly name: string; isInitialized: boolean } | null = null;
   /** For each placement group, the OSDs that have a current copy. */

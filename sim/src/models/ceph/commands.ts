@@ -5,14 +5,16 @@ import { note } from '../../timeline';
 import { CEPH_VERSION, type CephCluster, DISK_BYTES, MAX_GROUPS, MIN_SIZE, type Osd, SIZE } from './cluster';
 
 /** The arguments of all commands. Each command has only some of them. */
-export type Command = Readonly<Record<'prefix' | 'key' | 'val' | 'uuid' | 'name' | 'pool' | 'flags', string>> &
+export type Command = Readonly<
+  Record<'prefix' | 'key' | 'val' | 'uuid' | 'name' | 'pool' | 'flags' | 'entity', string>
+> &
   Readonly<Record<'id' | 'weight' | 'ratio' | 'pg_num', number>> &
   Readonly<Record<'ids' | 'who', readonly string[]>>;
 
 /** Returns the output, a negative error number, or nothing. */
 type Handler = (ceph: CephCluster, command: Command) => object | number | undefined;
 
-/** Keys are not verified, so all users have the same one. */
+/** The keys of the daemons and the administrator are not verified. */
 export const KEY = 'AQAAAAAAAAAAABAAAAAAAAAAAAAAAAAAAAAAAA==';
 const ENOENT = -2;
 const EAGAIN = -11;
@@ -62,6 +64,7 @@ const READS: Readonly<Record<string, Handler>> = {
     },
   }),
   fsid: ({ fsid }) => ({ fsid }),
+  'auth ls': ({ users }) => ({ auth_dump: [...users].map(([entity, key]) => ({ entity, key })) }),
   'mon getmap': ({ fsid, epoch, monitors }) => ({ fsid, epoch, monitors }),
   'mon dump': ({ monitors }) => ({
     mons: monitors.map(({ address }) => ({ public_addrs: toAddresses(address, 3_300) })),
@@ -160,8 +163,14 @@ const setGroupCount = (ceph: CephCluster, length: number): undefined => {
 
 const CHANGES: Readonly<Record<string, Handler>> = {
   'auth get': () => ({ key: KEY }),
-  'auth get-or-create-key': () => ({ key: KEY }),
-  'auth rm': () => undefined,
+  'auth get-or-create-key': ({ users }, { entity }) => {
+    if (!users.has(entity)) users.set(entity, `AQ${`${Math.round(world.nowMs)}x${users.size}`.padStart(36, 'A')}==`);
+    return { key: users.get(entity) };
+  },
+  'auth rm': ({ users }, { entity }) => {
+    note(`auth rm ${entity}`, 'ceph');
+    return void users.delete(entity);
+  },
   // The model always uses Quorate's timers.
   'config set': () => undefined,
   'config-key set': ({ keys }, { key, val }) => void keys.set(key, val),

@@ -11,8 +11,10 @@ const POLL_MS = 500;
 export const isFailure = (error: unknown): boolean =>
   error instanceof CephError || (error as NodeJS.ErrnoException).syscall !== undefined;
 
+const findSetting = (text: string, name: string): string => new RegExp(`^${name} = (.*)`, 'm').exec(text)?.[1] ?? '';
+
 export const readSetting = async (conf: string, name: string): Promise<string> =>
-  new RegExp(`^${name} = (.*)`, 'm').exec(await readFile(conf, 'utf8'))?.[1] ?? '';
+  findSetting(await readFile(conf, 'utf8'), name);
 
 /** Returns the first truthy result, or undefined after the timeout. */
 export const poll = async <T>(timeoutMs: number, find: () => T | undefined): Promise<T | undefined> => {
@@ -24,14 +26,21 @@ export const poll = async <T>(timeoutMs: number, find: () => T | undefined): Pro
   return undefined;
 };
 
+export const isAuthorized = ({ users }: CephCluster, login: Client['login']): boolean =>
+  login === null || users.get(`client.${login.user}`) === login.key;
+
 /** Connects the current process to one of the monitors that a configuration file lists. Throws a `CephError`. */
 export const connect = async (conf: string): Promise<Client> => {
   const { host } = world.current;
-  const addresses: string[] = (await readSetting(conf, 'mon_host')).match(/\d+(\.\d+){3}/g) ?? [];
+  const text = await readFile(conf, 'utf8');
+  const user = /^\[client\.(.+)]/.exec(text)?.[1];
+  const login = user === undefined ? null : { user, key: findSetting(text, 'key') };
+  const addresses: string[] = findSetting(text, 'mon_host').match(/\d+(\.\d+){3}/g) ?? [];
   const responds = (ceph: CephCluster) =>
     !ceph.trapsClients(host) &&
     ceph.listReachable(host, { isRead: true }).some(({ address }) => addresses.includes(address));
   const ceph = await poll(CONNECT_TIMEOUT_SECONDS * 1_000, () => [...cephClusters.values()].find(responds));
   if (ceph === undefined) throw new CephError('RADOS timed out (error connecting to the cluster)');
-  return getPool(ceph).createClient();
+  if (!isAuthorized(ceph, login)) throw new CephError('monclient(hunting): handle_auth_bad_method');
+  return getPool(ceph).createClient(login);
 };

@@ -13,6 +13,8 @@ export type Client = {
   readonly pool: Pool;
   readonly process: Process;
   readonly address: string;
+  /** Null for the administrator. The client keeps its access if the user is deleted. */
+  readonly login: { readonly user: string; readonly key: string } | null;
   isClosed: boolean;
   heardAtMs: number;
 };
@@ -66,10 +68,11 @@ export class Pool {
   }
 
   /** Creates a client for the current process. */
-  createClient(): Client {
+  createClient(login: Client['login']): Client {
     const { current: process, nowMs: heardAtMs } = world;
     return {
       pool: this,
+      login,
       process,
       address: `${process.host.storageAddress}:0/${++this.#lastNonce}`,
       isClosed: false,

@@ -79,7 +79,11 @@ export const createDeviceCommands = (vm: Vm): Commands => {
 
 export const createDiskCommands = (vm: Vm): Commands => {
   const jobs = new Set<string>();
-  const describeNode = (name: string) => ({ 'node-name': name, image: vm.requireNode(name).describe() });
+  const describeNode = (name: string) => {
+    const disk = vm.requireNode(name);
+    const source = disk instanceof RbdDisk ? disk.source : { drv: 'file', file: name };
+    return { 'node-name': name, image: disk.describe(), ...source };
+  };
   return {
     'query-block': () =>
       [...vm.devices].flatMap(({ id, drive }) =>

@@ -38,6 +38,11 @@ export class RbdDisk extends Disk {
     client.process.exitHandlers.add(() => client.process.exit?.signal === null && this.close());
   }
 
+  /** The driver and the file name that QEMU reports. */
+  get source() {
+    return { drv: 'rbd', file: `json:${JSON.stringify({ user: this.#client.login?.user })}` };
+  }
+
   get isDeleted(): boolean {
     return this.#client.pool.images.get(this.#name) !== this.#image;
   }

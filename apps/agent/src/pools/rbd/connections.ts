@@ -18,7 +18,8 @@ import type { AgentContext } from '../../context';
 /** `conf` is the path of the configuration file. */
 export type CephLogin = { readonly conf: string; readonly user: string; readonly client: RadosClient };
 
-const REQUEST_TIMEOUT_MS = 2_000;
+/** Ceph may have to create the node's key for the first request, which has no stored settings to fall back on. */
+const REQUEST_TIMEOUT_MS = { first: 10_000, later: 2_000 };
 /** After a failed request, the stored settings are used for this long, so that not every operation waits. */
 const RETRY_DELAY_MS = 15_000;
 
@@ -73,7 +74,7 @@ export const createCephConnections = (context: Pick<AgentContext, 'callReplica' 
       const path = getConfigPath(dir, pool);
       if (existsSync(path) && clock.monotonic() < (retryAtMs.get(pool.name) ?? 0)) return;
       try {
-        const requestSignal = withTimeout(signal, REQUEST_TIMEOUT_MS);
+        const requestSignal = withTimeout(signal, REQUEST_TIMEOUT_MS[existsSync(path) ? 'later' : 'first']);
         const connection = await callReplica(cephConnectionRequest, { pool: pool.name }, requestSignal);
         if (await writeConfig(path, connection)) clients.get(pool.name)?.disconnect();
       } catch (error) {

@@ -99,7 +99,7 @@ export const startHostsModule = (context: HostsContext, deps: HostsDeps) => {
   return {
     metricsText: async () => (await disks.metricsText()) + (await storage.metricsText()),
     removeLostNode: nodes.removeLostNode,
-    storageGuards: { ...storageGuards, readPool: storage.readPool },
+    storageGuards: { ...storageGuards, readPool: storage.readPool, readHostKey: storage.readHostKey },
     services: {
       ...createDevicesServices(context, disksDeps),
       hostBmcs: startBmcService({ ...operationsDeps, bmcs }),

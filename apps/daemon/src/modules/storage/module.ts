@@ -13,14 +13,15 @@ import { createStorageGuards, type StorageGuards } from './replicated/guards';
 import { type HostStorage, startHostStorage } from './replicated/service';
 
 /** What the modules that start before replicated storage need to know about it. */
-export type StoragePort = Pick<StorageGuards, 'findBlockers' | 'requireNoStorage'> & Pick<HostStorage, 'readPool'>;
+export type StoragePort = Pick<StorageGuards, 'findBlockers' | 'requireNoStorage'> &
+  Pick<HostStorage, 'readPool' | 'readHostKey'>;
 
 type StorageDeps = {
   readonly data: DataModule;
   readonly nodes: NodesModule;
   readonly parsing: Parsing;
   readonly queue: JobQueue;
-  readonly storageGuards: Pick<StoragePort, 'readPool'>;
+  readonly storageGuards: Pick<StoragePort, 'readPool' | 'readHostKey'>;
 };
 
 /** Creates the services of pools, images and image catalogs. */
@@ -34,6 +35,7 @@ export const startStorageModule = (
     files: data.files.internalApi,
     queue,
     readReplicatedPool: storageGuards.readPool,
+    readHostKey: storageGuards.readHostKey,
   });
   const catalogs = createCatalogsService(context, { parsing, nodes: nodes.all, pools, queue });
   return {

@@ -28,7 +28,7 @@ const PROBLEM_DESCRIPTIONS = {
     tone: 'warning',
     label: 'Lacks the storage key',
     message:
-      'Replicated storage was enabled after the last recovery kit was created. Create a new kit, which also contains the key for that storage.',
+      'Replicated storage got its key after the last recovery kit was created. Create a new kit, which also contains the key for that storage.',
   },
 } as const satisfies Record<NonNullable<RecoveryKitState['problem']>, KitDescription>;
 

@@ -23,6 +23,7 @@ describe('findKitProblem', () => {
     expect(findKitProblem(KEYS, withStorage)).toBe('older-storage');
     expect(findKitProblem({ ...KEYS, storageFsid: 'b' }, withStorage)).toBe('older-storage');
     expect(findKitProblem(withStorage, withStorage)).toBeNull();
+    expect(findKitProblem(withStorage, { ...withStorage, storageUser: 'quorate-recovery' })).toBe('older-storage');
     expect(findKitProblem(withStorage, KEYS)).toBeNull();
   });
 

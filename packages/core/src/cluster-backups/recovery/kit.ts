@@ -74,11 +74,12 @@ export type KitKeys = {
   readonly caFingerprint: string;
   readonly clusterKeyId: string;
   readonly storageFsid?: string | undefined;
+  readonly storageUser?: string | undefined;
 };
 
 /**
  * `never`: no kit was created. `older-ca` and `older-key`: the kit predates a rotation of the CA or the cluster key,
- * and cannot be used for newer backups. `older-storage`: the kit predates the replicated storage.
+ * and cannot be used for newer backups. `older-storage`: the kit predates the replicated storage or its key.
  */
 export const KIT_PROBLEMS = ['never', 'older-ca', 'older-key', 'older-storage'] as const;
 export type KitProblem = (typeof KIT_PROBLEMS)[number];
@@ -94,5 +95,7 @@ export const findKitProblem = (
   if (latestKit === null) return 'never';
   if (latestKit.caFingerprint !== current.caFingerprint) return 'older-ca';
   if (current.clusterKeyId !== null && latestKit.clusterKeyId !== current.clusterKeyId) return 'older-key';
-  return current.storageFsid !== undefined && latestKit.storageFsid !== current.storageFsid ? 'older-storage' : null;
+  if (current.storageFsid === undefined) return null;
+  const hasUser = latestKit.storageUser === current.storageUser;
+  return latestKit.storageFsid === current.storageFsid && hasUser ? null : 'older-storage';
 };

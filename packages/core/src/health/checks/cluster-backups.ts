@@ -144,7 +144,7 @@ export const clusterBackupChecks = {
         never: 'no recovery kit has been created',
         'older-ca': 'the cluster CA was rotated after the kit was created',
         'older-key': 'the cluster key was rotated after the kit was created',
-        'older-storage': 'replicated storage was enabled after the kit was created',
+        'older-storage': 'replicated storage got its key after the kit was created',
       }[problem],
       remedy:
         'Create a recovery kit on the Recovery page or with "quorate cluster recovery-kit create". Store it separately from the backups.',

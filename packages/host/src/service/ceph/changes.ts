@@ -10,16 +10,19 @@ import {
   DEFAULT_RATIOS,
   RELEASED_RATIOS,
 } from '@quorate/core/storage/ceph';
+import { POOL_USER_PATTERN } from '@quorate/core/storage/keys';
+import * as z from 'zod';
 import { run } from '../disks/programs';
 import { setBypass } from './bypass';
-import { type Command, ensureUser, requireSuccess, runCommands, sendCommands } from './commands';
+import { type Command, ensureUser, parseOutput, requireSuccess, runCommands, sendCommands } from './commands';
 import { BUCKET_PREFIX, type CephRuntime, getConfigPath } from './local';
 import { DESTROYED_KEY_PREFIX, REMOVAL_KEY_PREFIX, readDowntimeMs, readMaps } from './state';
 import { tune } from './tuning';
 
 type MappedOsd = Awaited<ReturnType<typeof readMaps>>['osds'][number];
 
-const POOL_USER = 'quorate';
+const UsersSchema = z.object({ auth_dump: z.array(z.object({ entity: z.string(), key: z.string() })) });
+
 const POOL_CAPS = ['mon', 'profile rbd, allow command "mgr dump"', 'osd', `profile rbd pool=${CEPH_POOL}`];
 /** The default of Ceph's `mon_target_pg_per_osd`. */
 const PLACEMENT_GROUPS_PER_OSD = 100;
@@ -31,11 +34,20 @@ const NOT_FOUND_CODE = -2;
 const EXIT_WAIT_MS = 15_000;
 
 /** Implements `readCephConnection`. Throws the errors of `runCommands`. */
-export const readConnection = async (runtime: CephRuntime) => ({
+export const readConnection = async (runtime: CephRuntime, user: string) => ({
   monitors: (await readMaps(runtime)).monitors.map(({ address }) => `${address}:${CEPH_MONITOR_PORT}`).sort(),
-  user: POOL_USER,
-  secret: await ensureUser(runtime, `client.${POOL_USER}`, POOL_CAPS),
+  user,
+  secret: await ensureUser(runtime, `client.${user}`, POOL_CAPS),
 });
+
+/** Implements `listCephUsers`. Throws the errors of `runCommands`. */
+export const listUsers = async (runtime: CephRuntime) => {
+  const [output] = await runCommands(runtime, { prefix: 'auth ls' });
+  return parseOutput(UsersSchema, output).auth_dump.flatMap(({ entity, key }) => {
+    const user = entity.replace(/^client\./, '');
+    return POOL_USER_PATTERN.test(user) ? { user, secret: key } : [];
+  });
+};
 
 /** Sends a command that the manager rejects unless it is safe. Returns false in that case. */
 const askManager = async (runtime: CephRuntime, request: Command): Promise<boolean> => {
@@ -67,6 +79,8 @@ export const applyChange = async (runtime: CephRuntime, change: CephChange): Pro
       return finishRemoval(runtime, change.uuid);
     case 'removeMonitor':
       return removeMonitor(runtime, change.name);
+    case 'removeUser':
+      return runCommands(runtime, { prefix: 'auth rm', entity: `client.${change.user}` }).then(() => true);
     case 'setMaintenance': {
       const prefix = change.isOn ? 'osd set-group' : 'osd unset-group';
       return runCommands(runtime, { prefix, flags: 'noout', who: [`${BUCKET_PREFIX}${change.host}`] }).then(() => true);
@@ -98,7 +112,6 @@ const createPool = async (runtime: CephRuntime): Promise<void> => {
   // A split moves much data, so the number is raised only when it is far too low. A replaced disk then causes none.
   else if (placementGroups * 4 <= target)
     await runCommands(runtime, { prefix: 'osd pool set', pool, var: 'pg_num', val: `${target}` });
-  await ensureUser(runtime, `client.${POOL_USER}`, POOL_CAPS);
   await run('rbd', ['--conf', getConfigPath(runtime), 'pool', 'init', pool]);
 };
 

@@ -11,7 +11,7 @@ import { createRadosClient } from '../../rados/client';
 import type { HostContext, HostHandlers } from '../context';
 import { run } from '../disks/programs';
 import { probeOsd } from './bypass';
-import { applyChange, isSafeToStop, readConnection } from './changes';
+import { applyChange, isSafeToStop, listUsers, readConnection } from './changes';
 import {
   type CephPlatform,
   type CephRuntime,
@@ -87,7 +87,8 @@ export const createCeph = (platform: CephPlatform, context: Pick<HostContext, 'l
       ),
     takeCephRestarts: ({ fsid }) => read(fsid, async () => ({ daemons: takeRestarts() })),
     probeOsd: ({ fsid, uuid }) => read(fsid, async () => ({ latencyMs: await probeOsd(runtime, uuid) })),
-    readCephConnection: ({ fsid }) => read(fsid, () => readConnection(runtime)),
+    readCephConnection: ({ fsid, user }) => read(fsid, () => readConnection(runtime, user)),
+    listCephUsers: ({ fsid }) => read(fsid, async () => ({ users: await listUsers(runtime) })),
   };
   return { handlers, observe };
 };

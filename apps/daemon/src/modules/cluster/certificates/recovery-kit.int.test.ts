@@ -63,7 +63,7 @@ const createService = (overrides: Partial<RecoveryKitDeps> = {}) =>
     files,
     keys: () => ({ caFingerprint: ca.fingerprint, clusterKeyId: clusterKey.key.keyId }),
     cluster: () => cluster,
-    storage: { readFsid: async () => undefined, readConnection: async () => undefined },
+    storage: { readIdentity: async () => undefined, readConnection: async () => undefined },
     encrypt: fastEncrypt,
     ...overrides,
   });
@@ -117,7 +117,9 @@ describe('a recovery kit', () => {
 
   it('is outdated until it contains the connection of the replicated storage', async () => {
     const connection = { fsid: 'f', storagePool: 'ceph', cephPool: 'vms', monitors: ['10.0.0.1'], user: 'u', key: 'k' };
-    const service = createService({ storage: { readFsid: async () => 'f', readConnection: async () => connection } });
+    const service = createService({
+      storage: { readIdentity: async () => connection, readConnection: async () => connection },
+    });
     await createKit();
     expect((await service.state(NEVER)).problem).toBe('older-storage');
     const { text } = await createKit(service);

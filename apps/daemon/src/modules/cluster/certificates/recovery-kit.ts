@@ -12,6 +12,7 @@ import {
   type RecoveryKitContent,
 } from '@quorate/core/cluster-backups/recovery/kit';
 import { AppError } from '@quorate/core/errors/app-error';
+import { SHARED_USER } from '@quorate/core/storage/keys';
 import type { Clock } from '@quorate/kit/clock';
 import { type CaFiles, readClusterCa } from '@quorate/pki/ca-files';
 import { readFormerCas } from '@quorate/pki/ca-trust';
@@ -23,7 +24,7 @@ import type { RecoveryKitRecord, RecoveryKitStore } from './recovery-kit-store';
 /** Reads the replicated storage, which belongs to a higher module. Both functions return undefined if there is none. */
 export type KitStorageReader = {
   /** Also works on a replica that does not have the cluster key. */
-  readonly readFsid: (signal: AbortSignal) => Promise<string | undefined>;
+  readonly readIdentity: (signal: AbortSignal) => Promise<Pick<KitStorage, 'fsid' | 'user'> | undefined>;
   /** Throws `CLUSTER_KEY_MISSING`. */
   readonly readConnection: (signal: AbortSignal) => Promise<KitStorage | undefined>;
 };
@@ -92,7 +93,7 @@ export const createRecoveryKitService = (deps: RecoveryKitDeps) => {
         const createdAt = new Date(createdAtMs).toISOString();
         const text = await encrypt({ ...content, storage, createdAt, createdBy }, { passphrase });
         const { clusterId, caFingerprint, generation } = content;
-        const keys = { caFingerprint, clusterKeyId, storageFsid: storage?.fsid };
+        const keys = { caFingerprint, clusterKeyId, storageFsid: storage?.fsid, storageUser: storage?.user };
         await store.put({ v: 1, createdAtMs, createdBy, ...keys, generation }, { signal });
         return { clusterId, caFingerprint, generation, createdAt, createdBy, text };
       } finally {
@@ -102,8 +103,10 @@ export const createRecoveryKitService = (deps: RecoveryKitDeps) => {
 
     state: async (signal: AbortSignal): Promise<RecoveryKitState> => {
       const last = await store.get({ signal });
-      const storageFsid = last === null ? undefined : await deps.storage.readFsid(signal);
-      return { last: last && toKitSummary(last), problem: findKitProblem(last, { ...deps.keys(), storageFsid }) };
+      const storage = last === null ? undefined : await deps.storage.readIdentity(signal);
+      const current = { ...deps.keys(), storageFsid: storage?.fsid, storageUser: storage?.user };
+      const problem = findKitProblem(last && { ...last, storageUser: last.storageUser ?? SHARED_USER }, current);
+      return { last: last && toKitSummary(last), problem };
     },
   };
 };

@@ -12,7 +12,7 @@ export type DriverFields = Pick<PoolRecord, 'ceph' | 'cephDaemons' | 'encryptedS
 type TestedFields = Pick<PoolRecord, 'supportsLocks'> & DriverFields;
 
 type Step<Request, Result> = (deps: PoolsDeps, request: Request, signal: AbortSignal) => Promise<Result>;
-type CreateRequest = Pick<PoolRecord, 'place' | 'nodes' | 'isShared'> & { readonly settings: PoolSettings };
+type CreateRequest = Pick<PoolRecord, 'place' | 'nodes' | 'isShared' | 'ceph'> & { readonly settings: PoolSettings };
 /** `nodes` is the complete new list of nodes. */
 type NodesRequest = { readonly record: PoolRecord; readonly nodes: string[] };
 /** Limits the test of a changed RBD pool to one node, so that another node's fault does not block an automatic change. */

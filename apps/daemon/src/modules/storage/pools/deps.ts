@@ -3,6 +3,7 @@
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { poolKind } from '@quorate/core/api/pools';
 import { LOCAL_POOL } from '@quorate/core/storage/pool-types';
+import type { CephConnection } from '@quorate/core/storage/rbd';
 import type { ReplicatedPool } from '@quorate/core/storage/stop';
 import { lazy } from '@quorate/kit/lazy';
 import type { ServiceContext } from '../../../platform/context';
@@ -30,7 +31,17 @@ export type PoolsContext = Pick<
   | 'untilServing'
 >;
 
+/**
+ * Returns a node's own key for the pool of the replicated storage, or null if the node must use the pool's stored key.
+ * Throws `STORAGE_UNAVAILABLE` if Ceph must be asked and does not respond.
+ */
+export type ReadHostKey = (
+  request: { readonly pool: Pick<PoolRecord, 'place' | 'ceph'>; readonly node: string },
+  signal: AbortSignal,
+) => Promise<Pick<CephConnection, 'user' | 'secret'> | null>;
+
 export type PoolsServiceDeps = {
+  readonly readHostKey: ReadHostKey;
   readonly links: NodeLinks;
   readonly nodes: NodesService['all'];
   /** Returns the pool of the replicated storage, or null if there is none. */

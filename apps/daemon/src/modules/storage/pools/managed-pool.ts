@@ -9,7 +9,7 @@ export const warnAboutManagedPool = async (
   { name, spec: { nodes, ceph } }: Pick<UpdatePoolInput, 'name' | 'spec'>,
   signal: AbortSignal,
 ): Promise<Warning[]> => {
-  const managed = nodes === undefined && ceph?.monitors === undefined ? null : await deps.readReplicatedPool(signal);
+  const managed = nodes === undefined && ceph === undefined ? null : await deps.readReplicatedPool(signal);
   if (managed?.name !== name) return [];
   const returning = (await deps.nodes(signal))
     .filter((node) => node.isReplica || node.isTrusted || managed.state?.osds.some(({ host }) => host === node.name))
@@ -17,6 +17,7 @@ export const warnAboutManagedPool = async (
   const effects = [
     returning.length > 0 && `adds storage hosts and trusted hosts again: ${formatNames(returning)}`,
     ceph?.monitors !== undefined && "sets the monitors back to those of Ceph's cluster",
+    (ceph?.user ?? ceph?.secret) !== undefined && 'manages its Ceph users and keys',
   ];
   return effects.flatMap((effect) =>
     effect ? { code: 'POOL_MANAGED', message: `Replicated storage manages storage pool ${name}, and ${effect}.` } : [],

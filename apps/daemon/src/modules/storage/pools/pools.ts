@@ -46,8 +46,8 @@ import { readPoolContent } from './usage';
 
 type WriteDeps = PoolsDeps & { readonly writer: ResourceWriter<PoolRecord> };
 
-/** Set only by the service of the hosts' disks, which mounts the pool's file system. */
-type ManagedMount = Pick<PoolRecord, 'nfsSource'>;
+/** Set only by the services that provide the pool's storage, which mount its file system or run its Ceph cluster. */
+type ManagedMount = Pick<PoolRecord, 'nfsSource' | 'ceph'>;
 
 type Removal = { readonly name: string; readonly nodes: readonly string[] | null; readonly keepsBackups?: boolean };
 
@@ -213,7 +213,7 @@ const create = async (
   let isNew = false;
   const { value } = await deps.writer.create(metadata, mutation, async (fields) => {
     await requireNoNewExposure(deps, pool, mutation.signal);
-    const tested = await controller.create(deps, { ...pool, settings: { ceph } }, mutation.signal);
+    const tested = await controller.create(deps, { ...pool, ...mount, settings: { ceph } }, mutation.signal);
     isNew = true;
     const record = { ...fields, ...pool, ...mount, ...tested };
     if (!spec.default) return { record };

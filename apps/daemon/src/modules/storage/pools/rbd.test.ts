@@ -13,16 +13,18 @@ const pool = {
   ceph: { fsid: 'first', monitors: connection.monitors, user: connection.user },
 };
 
-const setUp = ({ fsid = 'first' }) => {
+const setUp = ({ fsid = 'first', hostKey = null as object | null }) => {
   const handle = vi.fn();
+  const call = vi.fn(async () => ({ fsid }));
   const deps = {
     nodes: async () => [{ name: 'n1' }],
-    links: { call: async () => ({ fsid }), handle },
+    links: { call, handle },
+    readHostKey: async () => hostKey,
     gate: { pass: () => signal },
-    clusterKey: () => ({ cipher: { decrypt: () => connection.secret } }),
+    clusterKey: () => ({ cipher: { decrypt: () => connection.secret, encrypt: () => '' } }),
     store: { pools: { get: async () => ({ value: pool }), read: async () => ({ all: () => [{ value: pool }] }) } },
   } as unknown as PoolsDeps;
-  return { deps, handle };
+  return { deps, call, handle };
 };
 
 describe('RBD pools', () => {
@@ -40,6 +42,16 @@ describe('RBD pools', () => {
     const request = (node: string) => handle.mock.calls[0]?.[1]({ pool: 'ceph' }, { node, signal });
     expect(await request('n1')).toEqual(connection);
     await expect(request('n2')).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  });
+
+  it('never send their stored key to a node that has its own', async () => {
+    const hostKey = { user: 'own', secret: 'own key' };
+    const { deps, call, handle } = setUp({ hostKey });
+    const expected = { monitors: connection.monitors, ...hostKey };
+    serveCephConnections(deps);
+    expect(await handle.mock.calls[0]?.[1]({ pool: 'ceph' }, { node: 'n1', signal })).toEqual(expected);
+    expect(await verifyRbdPool(deps, { ...pool, changes: {} }, signal)).toMatchObject({ ceph: pool.ceph });
+    expect(call.mock.calls).toMatchObject([[{ node: 'n1' }, { connection: expected }, {}]]);
   });
 
   it('warn about a change that the replicated storage will undo', async () => {

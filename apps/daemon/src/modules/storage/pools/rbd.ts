@@ -49,7 +49,7 @@ export const serveCephConnections = (deps: PoolsDeps): void =>
   deps.links.handle(cephConnectionRequest, async ({ pool: name }, { node, signal }) => {
     const pool = (await deps.store.pools.get(name, deps.gate.pass(signal)))?.value;
     if (pool?.ceph === undefined || !pool.nodes.includes(node)) throw notFoundError(poolKind, name);
-    return resolveConnection(deps, pool);
+    return { ...resolveConnection(deps, pool), ...(await deps.readHostKey({ pool, node }, signal)) };
   });
 
 /** Returns the nodes among `names` that may report Ceph's daemons, which are then blocked for all guests. */
@@ -103,9 +103,11 @@ export const verifyRbdPool = async (
   const { place, nodes } = pool;
   const connection = resolveConnection(deps, pool, changes);
   const options = { signal: withTimeout(signal, TEST_TIMEOUT_MS) };
-  const test = (node: string) =>
-    withNodeName(node, deps.links.call({ node, call: testRbdPoolCall }, { pool: place, connection }, options));
-  const results = await Promise.all(nodes.map(test));
+  const test = async (node: string) => {
+    const own = { ...connection, ...(await deps.readHostKey({ pool, node }, signal)) };
+    return deps.links.call({ node, call: testRbdPoolCall }, { pool: place, connection: own }, options);
+  };
+  const results = await Promise.all(nodes.map((node) => withNodeName(node, test(node))));
   const fsid = pool.ceph?.fsid ?? results[0]?.fsid ?? '';
   const strayNodes = nodes.filter((_, index) => results[index]?.fsid !== fsid);
   if (strayNodes.length > 0)
@@ -153,9 +155,9 @@ export const RBD_CONTROLLER: PoolController = {
   },
   describe: ({ place, nodes }) => `Ceph pool ${place.path} on ${formatNames(nodes)}`,
   listEndpoints,
-  create: async (deps, { place, nodes, settings }, signal) => ({
+  create: async (deps, { place, nodes, ceph, settings }, signal) => ({
     supportsLocks: null,
-    ...(await verifyRbdPool(deps, { place, nodes, changes: settings.ceph }, signal)),
+    ...(await verifyRbdPool(deps, { place, nodes, ceph, changes: settings.ceph }, signal)),
   }),
   edit: async (deps, { record: before, nodes, settings, testedNode }, signal) => {
     // A node that is down must not prevent the replacement of a key. It fetches the new key when it returns.

@@ -24,6 +24,7 @@ export type StorageContext = Pick<
   | 'observer'
   | 'operations'
   | 'resources'
+  | 'restoreHold'
   | 'self'
   | 'signal'
   | 'untilServing'

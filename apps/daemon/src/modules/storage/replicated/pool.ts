@@ -1,7 +1,8 @@
 /** Keeps the ordinary RBD storage pool through which VMs use the replicated storage. */
 import { poolKind } from '@quorate/core/api/pools';
 import { AppError } from '@quorate/core/errors/app-error';
-import { CEPH_POOL } from '@quorate/core/storage/ceph';
+import { CEPH_MONITOR_PORT, CEPH_POOL } from '@quorate/core/storage/ceph';
+import { RECOVERY_USER } from '@quorate/core/storage/keys';
 import { cephSecretContext } from '@quorate/core/storage/rbd';
 import { listRunningHosts } from '@quorate/core/storage/reconcile';
 import { toJobMutation } from '../../resources/api/writer';
@@ -13,6 +14,37 @@ import type { Ceph, Observation } from './observe';
 /** Finds the pool by its Ceph cluster, whatever its name is. */
 export const findStoragePool = async ({ pools }: Pick<StorageDeps, 'pools'>, fsid: string, signal: AbortSignal) =>
   (await pools.known(signal)).find(({ ceph, place }) => ceph?.fsid === fsid && place.path === CEPH_POOL);
+
+const readConnection = ({ calls }: StorageDeps, { fsid, source }: Ceph, signal: AbortSignal) =>
+  calls(source).call('readCephConnection', { fsid, user: RECOVERY_USER }, signal);
+
+const requireCipher = ({ clusterKey }: StorageDeps) => {
+  const key = clusterKey();
+  if (key !== null) return key.cipher;
+  throw new AppError('CLUSTER_KEY_MISSING', { message: 'this host does not have the cluster key' });
+};
+
+/** Writes the key for recovery kits to the pool's record, unless the record has it. `known` is that key, if Ceph has one. */
+export const storeRecoveryKey = async (
+  deps: StorageDeps,
+  { ceph, name, known }: { readonly ceph: Ceph; readonly name: string; readonly known: string | undefined },
+  signal: AbortSignal,
+): Promise<void> => {
+  const cipher = requireCipher(deps);
+  const context = cephSecretContext(name);
+  const secret = known ?? (await readConnection(deps, ceph, signal)).secret;
+  await deps.resources.of(poolResource).modify(
+    name,
+    (current) => {
+      if (current?.value.ceph?.fsid !== ceph.fsid) return null;
+      const { ceph: stored, encryptedSecret = '' } = current.value;
+      if (stored.user === RECOVERY_USER && `${cipher.decrypt(encryptedSecret, context)}` === secret) return null;
+      const fields = { ceph: { ...stored, user: RECOVERY_USER }, encryptedSecret: cipher.encrypt(secret, context) };
+      return { record: { ...current.value, ...fields } };
+    },
+    { signal },
+  );
+};
 
 /** Returns the ID of the Ceph cluster if its set-up had finished and all recorded hosts have since lost its files. */
 export const getLostFsid = (observation: Observation | null): string | undefined => {
@@ -55,11 +87,10 @@ export const reuseLostPool = async (
       message: `${survivor} still has the Ceph files of storage pool ${name}, so the pool was not changed`,
       hint: `To give up the pool's data, remove ${survivor} from the cluster, and run "quorate storage enable" to resume.`,
     });
-  const { fsid, source, state } = ceph;
-  const key = deps.clusterKey();
-  if (key === null) throw new AppError('CLUSTER_KEY_MISSING', { message: 'this host does not have the cluster key' });
-  const { secret, ...settings } = await deps.calls(source).call('readCephConnection', { fsid }, signal);
-  const fields = { ceph: { fsid, ...settings }, encryptedSecret: key.cipher.encrypt(secret, cephSecretContext(name)) };
+  const { fsid, state } = ceph;
+  const cipher = requireCipher(deps);
+  const { secret, ...settings } = await readConnection(deps, ceph, signal);
+  const fields = { ceph: { fsid, ...settings }, encryptedSecret: cipher.encrypt(secret, cephSecretContext(name)) };
   await deps.resources.of(poolResource).modify(
     name,
     (current) => {
@@ -99,15 +130,18 @@ export const registerPool = async (
   { ceph, name, by }: { readonly ceph: Ceph; readonly name: string; readonly by: string },
   signal: AbortSignal,
 ): Promise<string> => {
-  const { fsid, source, state } = ceph;
+  const { fsid, state } = ceph;
   const existing = await findStoragePool(deps, fsid, signal);
   if (existing !== undefined) return existing.place.name;
   const alive = (await listNodes(deps, signal)).filter(({ node }) => node?.isAlive);
   const nodes = alive.map((host) => host.name).filter((node) => listRunningHosts(state).includes(node));
   if (nodes.length === 0) throw new AppError('NODE_UNREACHABLE', { message: 'no storage host is ready' });
-  const connection = await deps.calls(source).call('readCephConnection', { fsid }, signal);
+  const connection = await readConnection(deps, ceph, signal);
   const spec = { type: 'rbd', path: CEPH_POOL, ceph: connection, nodes, default: true };
-  await deps.pools.pools.create(poolKind.createSchema.parse({ metadata: { name }, spec }), toJobMutation(by, signal));
+  // With the ID of the Ceph cluster, the pool's test already uses each node's own key.
+  const managed = { ceph: { fsid, monitors: connection.monitors, user: connection.user } };
+  const input = poolKind.createSchema.parse({ metadata: { name }, spec });
+  await deps.pools.pools.create(input, toJobMutation(by, signal), managed);
   // The loop retries the nodes that fail, and logs their errors.
   for (const { name: node } of alive.filter((host) => isTrusted(host) && !nodes.includes(host.name)))
     await addPoolNode(deps, { name, node }, signal).catch(() => signal.throwIfAborted());
@@ -128,11 +162,11 @@ export const addPoolNode = async (
 
 /** One node that passes the pool's test is enough, because a node that fails it must not leave all with old monitors. */
 export const setPoolMonitors = async (
-  { calls, pools: { pools } }: StorageDeps,
-  { ceph: { fsid, source, state }, pool }: { readonly ceph: Ceph; readonly pool: KnownPool },
+  { pools: { pools } }: StorageDeps,
+  { ceph: { state }, pool }: { readonly ceph: Ceph; readonly pool: KnownPool },
   signal: AbortSignal,
 ): Promise<void> => {
-  const { monitors } = await calls(source).call('readCephConnection', { fsid }, signal);
+  const monitors = state.monitors.map(({ address }) => `${address}:${CEPH_MONITOR_PORT}`).sort();
   const update = poolKind.updateSchema.parse({ name: pool.place.name, spec: { ceph: { monitors } } });
   const updateOn = (testedNode: string | undefined) =>
     pools.update(update, toJobMutation('quorate', signal), { testedNode });

@@ -34,7 +34,7 @@ it('reads the connection of the replicated storage, and not that of another Ceph
   const fsid = randomUUID();
 
   await addPool('external', randomUUID());
-  expect(await reader.readFsid(signal)).toBeUndefined();
+  expect(await reader.readIdentity(signal)).toBeUndefined();
   const record = { fsid, pool: 'managed', network: null, hosts: [], setUp: null, acknowledgedVersion: null };
   await createStorageStore(etcd).create('', { v: 1, ...record }, { signal });
   expect(await reader.readConnection(signal)).toBeUndefined();
@@ -48,5 +48,7 @@ it('reads the connection of the replicated storage, and not that of another Ceph
     user: 'quorate',
     key: 'key of managed',
   });
-  expect(await createKitStorageReader({ etcd, resources, clusterKey: () => null }).readFsid(signal)).toBe(fsid);
+  expect(await createKitStorageReader({ etcd, resources, clusterKey: () => null }).readIdentity(signal)).toMatchObject({
+    fsid,
+  });
 });

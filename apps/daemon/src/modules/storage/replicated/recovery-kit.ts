@@ -23,7 +23,7 @@ export const createKitStorageReader = (
     return pools.find(({ value }) => value.ceph?.fsid === record.value.fsid && value.place.path === CEPH_POOL)?.value;
   };
   return {
-    readFsid: async (signal) => (await findPool(signal))?.ceph?.fsid,
+    readIdentity: async (signal) => (await findPool(signal))?.ceph,
     readConnection: async (signal) => {
       const pool = await findPool(signal);
       if (pool?.ceph === undefined || pool.encryptedSecret === undefined) return undefined;

@@ -25,6 +25,7 @@ import {
   type StorageServices,
   updateRecord,
 } from './deps';
+import { createHostKeys } from './keys';
 import { renderStorageMetrics } from './metrics';
 import { planMove, watchNodeAddresses } from './moves';
 import { type CephObserver, changeCeph, createObserver, readCeph } from './observe';
@@ -88,6 +89,7 @@ export const startHostStorage = (context: StorageContext, services: StorageServi
       const reading = observer.getLast() ?? (await observer.readWithin(STATUS_WAIT_MS, signal));
       return { name: pool.place.name, state: reading?.ceph?.state ?? null };
     },
+    readHostKey: loops.readHostKey,
     planMove: planMove.bind(null, deps),
     /** Returns the metrics of the latest observation, or an empty text without replicated storage. */
     metricsText: async (): Promise<string> => {
@@ -154,12 +156,14 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
       if (await reconcile(signal)) wake();
     },
   });
+  const keys = createHostKeys(deps, observer);
+  runLoop({ ...options, name: 'storage-keys', run: keys.reconcile });
   const wake = (): void => {
     health.wake();
     changes.wake();
   };
   watchNodeAddresses(deps, { isActive: () => isObserving && isLeader(deps), onChange: wake });
-  return { wake, isObserving: () => isObserving };
+  return { wake, isObserving: () => isObserving, readHostKey: keys.read };
 };
 
 /** The functions that change Ceph throw `STORAGE_NOT_ENABLED`, `STORAGE_UNAVAILABLE` and `CLONE_SUSPENDED`. */
