@@ -11,7 +11,8 @@ systemctl() { echo "$1"; }`;
 
 it.each([
   [['OB LB', 'OL', 'OL CHRG'], 'poweroff\n'],
-  [['OB LB', '', 'OL'], 'poweroff\n'],
+  // The second host is already off, so the first one would take the quorum with it.
+  [['OB LB', '', 'OL'], 'cluster shutdown\npoweroff\n'],
   [['', 'OB CAL', 'CAL OB'], 'poweroff\n'],
   [['FSD OB LB', 'OL', 'OB DISCHRG'], 'cluster shutdown\npoweroff\n'],
 ])('with the UPS states %j, the script runs %j', (states, expected) => {
