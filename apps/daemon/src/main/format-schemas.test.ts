@@ -39,6 +39,7 @@ const RETIRED_KINDS: readonly StoredKind[] = ['alerts/incidents', 'compute/place
 const INCLUDED_SCHEMAS = [
   'credential-rules.ts SshKeysSchema',
   'resource-store.ts ClusterRecordSchema',
+  'stored-secrets.ts bmcCodec',
   'stored-secrets.ts poolCodec',
   'stored-secrets.ts repositoryCodec',
   'vm.ts VmRecordSchema',
