@@ -15,12 +15,7 @@ import type { CommittingRun } from '../jobs/job-kind';
 import { createPoolsStore } from '../resources/definitions/pool';
 import { createVmsStore } from '../resources/definitions/vm';
 import { createVmBackupsStore } from '../resources/definitions/vm-backup';
-import {
-  getVmBackupIndex,
-  renameVmInBackups,
-  summarizeVmBackups,
-  toSeries,
-} from '../resources/definitions/vm-backup-index';
+import { getVmBackupIndex, summarizeVmBackups, toSeries } from '../resources/definitions/vm-backup-index';
 import { createPoliciesStore } from '../resources/definitions/vm-backup-policy';
 import type { SiteDeps } from '../site-recovery/deps';
 import { readVmInventory } from '../site-recovery/inventory';
@@ -256,9 +251,9 @@ describe('the backups of a renamed VM', () => {
   it('keep the last name after the VM is deleted', async () => {
     const original = await createVm('web');
     const { id } = await backUp(original, 1);
-    const renamed = await relocate(original, 'api');
-    await renameVmInBackups(deps.resources, renamed, signal);
-    await deleteVm(renamed);
+    const { vms } = startReplica(server.client, { nodes: [] });
+    await vms.rename({ name: 'web', newName: 'api' }, { actor: { name: 'ada' }, signal });
+    await deleteVm({ ...original, name: 'api' });
     expect(await list({ vm: 'api' })).toMatchObject([{ id, isOrphaned: true }]);
     expect(await getTemplate(id)).toMatchObject({ id: original.id, name: 'api', hasMoved: false });
   });

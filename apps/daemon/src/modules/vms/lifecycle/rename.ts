@@ -12,6 +12,7 @@ import type { Txn } from '../../../platform/store/txn';
 import { requireUnchanged } from '../../resources/api/writer';
 import { createLoadBalancersStore } from '../../resources/definitions/load-balancer';
 import type { SpecChange, VmRecord, VmResource } from '../../resources/definitions/vm';
+import { renameVmInBackups } from '../../resources/definitions/vm-backup-index';
 import { getOpenChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
@@ -43,7 +44,11 @@ export const createRenameOperations = (deps: VmsDeps, { sendNow }: ChangeHooks) 
   return {
     /** Throws `NOT_FOUND`, `VM_BUSY`, `VM_STATE` for a lost VM, `CONFLICT`, or `IN_USE` for a load balancer's name. */
     rename: async (input: RenameVmInput, context: RequestContext) => {
-      return submit({ ...input, plan: (vm) => planRename(deps, { vm, newName: input.newName }, context) }, context);
+      const { newName } = input;
+      const change = await submit({ ...input, plan: (vm) => planRename(deps, { vm, newName }, context) }, context);
+      const renamed = await deps.store.get(newName, context.signal);
+      if (renamed !== null) await renameVmInBackups(deps.resources, renamed.value.spec, context.signal);
+      return change;
     },
     /** Throws `NOT_FOUND` for the VM or the project, or `INVALID_INPUT`. Every other problem is a blocker. */
     planMove: async (input: PlanVmMoveInput, signal: AbortSignal) =>
