@@ -44,7 +44,6 @@ test.describe('the page of a VM', () => {
     await saveScreenshots(page, 'vm-summary');
     // An incident about the sample data can appear at any time.
     await page.getByLabel('Status messages').evaluate((line) => line.style.setProperty('display', 'none'));
-    // biome-ignore lint/performance/useDomNodeTextContent: only rendered text counts
     const text = await page.locator('body').innerText();
     await page.getByLabel('Status messages').evaluate((line) => line.style.removeProperty('display'));
     expect(text.split(/\s+/).length).toBeLessThanOrEqual(200);

@@ -163,8 +163,7 @@ export type Schema<Input = unknown, Output = Input> = {
   };
 };
 export type Validation<Output> =
-  | { readonly value: Output; readonly issues?: undefined }
-  | { readonly issues: readonly ValidationIssue[] };
+  { readonly value: Output; readonly issues?: undefined } | { readonly issues: readonly ValidationIssue[] };
 export type ValidationIssue = {
   readonly message: string;
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
@@ -229,8 +228,7 @@ export type EnqueuedJob<Result> = {
   readonly waitForResult: (options?: WaitOptions) => Promise<Result>;
 };
 export type EnqueueOutcome<Result> =
-  | ({ readonly ok: true } & EnqueuedJob<Result>)
-  | { readonly ok: false; readonly error: QuorateError };
+  ({ readonly ok: true } & EnqueuedJob<Result>) | { readonly ok: false; readonly error: QuorateError };
 
 /** The state of a job. Times are in ISO 8601 format. `api.jobs.show` declares all fields. */
 export type JobState = {

@@ -8,9 +8,7 @@ import type { ClientPorts, ClientSocket } from './ports';
  * request and never will. After `lost`, the outcome is unknown.
  */
 export type Notice =
-  | SocketResponse
-  | { readonly type: 'pulse' | 'lost' }
-  | { readonly type: 'declined'; readonly isBlocked: boolean };
+  SocketResponse | { readonly type: 'pulse' | 'lost' } | { readonly type: 'declined'; readonly isBlocked: boolean };
 type Receiver = (notice: Notice) => void;
 
 export type SocketConnection = {

@@ -14,8 +14,7 @@ import { probeTcp } from './tcp';
 
 /** The result of `dialBack`. `wrong-host` means that a server accepted the connection but did not send the nonce. */
 export type DialBackResult =
-  | { readonly ok: true; readonly rttMs: number }
-  | { readonly ok: false; readonly reason: SocketFailure | 'wrong-host' };
+  { readonly ok: true; readonly rttMs: number } | { readonly ok: false; readonly reason: SocketFailure | 'wrong-host' };
 
 /**
  * Connects to a port and expects the nonce. If `nonce` is null, it is enough that the port accepts the connection.

@@ -2,15 +2,7 @@
 
 /** The reason why a connection failed. `not-http` means that the server responded with another protocol. */
 export type SocketFailure =
-  | 'refused'
-  | 'timeout'
-  | 'dns'
-  | 'no-route'
-  | 'no-socket'
-  | 'tls'
-  | 'not-http'
-  | 'reset'
-  | 'other';
+  'refused' | 'timeout' | 'dns' | 'no-route' | 'no-socket' | 'tls' | 'not-http' | 'reset' | 'other';
 
 const FAILURE_BY_CODE: Readonly<Record<string, SocketFailure>> = {
   ECONNREFUSED: 'refused',

@@ -10,8 +10,7 @@ import { isLoopbackHost } from '@quorate/core/text/address';
 
 /** An address at which a replica serves the API. */
 export type Target =
-  | { readonly kind: 'socket'; readonly path: string }
-  | { readonly kind: 'endpoint'; readonly url: URL };
+  { readonly kind: 'socket'; readonly path: string } | { readonly kind: 'endpoint'; readonly url: URL };
 
 /** The prefix that marks an admin socket in the API client's list of endpoints. */
 export const SOCKET_SCHEME = 'unix:';

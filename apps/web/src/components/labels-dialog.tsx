@@ -10,14 +10,7 @@ import { useApiForm } from './form/use-api-form';
 
 /** The routers of the kinds whose labels this dialog edits. The other kinds have labels in their own dialogs. */
 export type LabeledKind =
-  | 'devices'
-  | 'nodes'
-  | 'pools'
-  | 'projects'
-  | 'networks'
-  | 'images'
-  | 'vms'
-  | 'vmBackupPolicies';
+  'devices' | 'nodes' | 'pools' | 'projects' | 'networks' | 'images' | 'vms' | 'vmBackupPolicies';
 
 type LabelsDialogProps = {
   readonly kind: LabeledKind;

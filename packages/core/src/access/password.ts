@@ -34,8 +34,7 @@ const COMMON_PASSWORDS = new Set(
 );
 
 export type PasswordVerdict =
-  | { readonly ok: true; readonly password: string }
-  | { readonly ok: false; readonly reason: string };
+  { readonly ok: true; readonly password: string } | { readonly ok: false; readonly reason: string };
 
 /** Applies Unicode NFKC normalization, so that a password has the same hash regardless of how it was typed. */
 export const normalizePassword = (text: string): string => text.normalize('NFKC');

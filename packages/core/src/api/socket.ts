@@ -45,6 +45,4 @@ export type SocketResponse = { readonly id: number } & (
 
 /** `pulse` shows that the replica is alive. After `closing`, the replica starts no request after `lastId`. */
 export type ServerMessage =
-  | SocketResponse
-  | { readonly type: 'pulse' }
-  | { readonly type: 'closing'; readonly lastId: number };
+  SocketResponse | { readonly type: 'pulse' } | { readonly type: 'closing'; readonly lastId: number };

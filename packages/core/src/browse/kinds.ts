@@ -46,14 +46,7 @@ type KindTraits = {
  * - `expires`: deleted when its lease expires, or immediately if none of the original replicas serves the data
  */
 export type RestoreTreatment =
-  | 'old'
-  | 'newer'
-  | 'ask'
-  | 'merged'
-  | 'continues'
-  | 'deleted'
-  | 'always-deleted'
-  | 'expires';
+  'old' | 'newer' | 'ask' | 'merged' | 'continues' | 'deleted' | 'always-deleted' | 'expires';
 
 const CLUSTER_STATE_REASON = 'describes the current state of the cluster, so an older version cannot be restored';
 const CREDENTIAL_REASON = 'is a credential that may have been revoked on purpose; create a new credential instead';

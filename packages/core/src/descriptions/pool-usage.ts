@@ -13,8 +13,7 @@ export const USAGE_PARTS = [
 
 type Content = Pick<PoolVolumes, 'volumes' | 'repositories'>;
 export type PoolItem =
-  | ({ readonly kind: 'volume' } & PoolVolume)
-  | ({ readonly kind: 'repository' } & PoolVolumes['repositories'][number]);
+  ({ readonly kind: 'volume' } & PoolVolume) | ({ readonly kind: 'repository' } & PoolVolumes['repositories'][number]);
 
 /**
  * Splits the space of one directory or Ceph pool. `otherBytes` is the used space that `content` does not explain. It is

@@ -82,9 +82,7 @@ export type RejoinFacts = {
   readonly publicKeySha256: string;
 };
 export type RejoinDecision =
-  | { readonly kind: 'admit' }
-  | { readonly kind: 'wait' }
-  | { readonly kind: 'refuse'; readonly reason: string };
+  { readonly kind: 'admit' } | { readonly kind: 'wait' } | { readonly kind: 'refuse'; readonly reason: string };
 
 /**
  * Decides whether a replica may rejoin. An administrator's decision overrides the policy, except for `never`. A

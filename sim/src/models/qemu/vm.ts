@@ -10,14 +10,7 @@ import { type Disk, Image, QemuError } from './images';
 import { RbdDisk, type RbdOptions } from './rbd-disk';
 
 export type RunState =
-  | 'prelaunch'
-  | 'running'
-  | 'paused'
-  | 'io-error'
-  | 'shutdown'
-  | 'inmigrate'
-  | 'finish-migrate'
-  | 'postmigrate';
+  'prelaunch' | 'running' | 'paused' | 'io-error' | 'shutdown' | 'inmigrate' | 'finish-migrate' | 'postmigrate';
 export type Device = { readonly driver: string; readonly id?: string; readonly drive?: string };
 type FileOptions = RbdOptions & { readonly driver: string; readonly filename?: string };
 export type NodeOptions = FileOptions & {

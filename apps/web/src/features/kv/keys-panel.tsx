@@ -19,8 +19,7 @@ import { DeleteKeyDialog, KeyDialog } from './key-dialogs';
 import { keyPagesQuery } from './kv-queries';
 
 type OpenDialog =
-  | { readonly action: 'set'; readonly entry: KvEntry | null }
-  | { readonly action: 'delete'; readonly entry: KvEntry };
+  { readonly action: 'set'; readonly entry: KvEntry | null } | { readonly action: 'delete'; readonly entry: KvEntry };
 
 const COLUMNS: readonly Column<KvEntry>[] = [
   {

@@ -31,8 +31,7 @@ type Kind = 'networks' | 'securityGroups' | 'loadBalancers';
 
 /** The open dialog of a list. `item` is the row as it was when the dialog opened. */
 export type OpenDialog<Item> =
-  | { readonly action: 'create' }
-  | { readonly action: 'edit' | 'delete'; readonly item: Item };
+  { readonly action: 'create' } | { readonly action: 'edit' | 'delete'; readonly item: Item };
 
 /** Returns whether the name, the description, a label or one of `texts` contains the search text. */
 export const matchesResource = (

@@ -18,8 +18,7 @@ import { Panel } from '../../ui/panel';
 import { createPasskey, getPasskeyUnavailableReason } from './authenticator';
 
 type DialogState =
-  | { readonly kind: 'name'; readonly passkey: Passkey | null }
-  | { readonly kind: 'remove'; readonly passkey: Passkey };
+  { readonly kind: 'name'; readonly passkey: Passkey | null } | { readonly kind: 'remove'; readonly passkey: Passkey };
 
 /**
  * Lists the current user's passkeys. Renaming and deleting work everywhere, but adding a passkey requires a supported

@@ -26,8 +26,7 @@ import { DeletePoolDialog, PoolDialog } from './pool-dialogs';
 
 type PoolAction = 'scan' | 'toggle-default' | 'edit' | 'delete';
 type OpenDialog =
-  | { readonly action: 'edit'; readonly pool: Pool | null }
-  | { readonly action: 'delete'; readonly pool: Pool };
+  { readonly action: 'edit'; readonly pool: Pool | null } | { readonly action: 'delete'; readonly pool: Pool };
 
 /**
  * Lists each storage pool with its free space, its state and its actions. With `name`, it shows only that pool, for the

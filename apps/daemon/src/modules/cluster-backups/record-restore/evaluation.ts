@@ -17,9 +17,7 @@ export type KeyWrite = {
 export type AdminChange = { readonly id: string; readonly isAdmin: boolean };
 
 export type RecordEvaluation =
-  | { readonly action: 'equal' }
-  | { readonly action: 'refused'; readonly reason: string }
-  | WriteEvaluation;
+  { readonly action: 'equal' } | { readonly action: 'refused'; readonly reason: string } | WriteEvaluation;
 export type WriteEvaluation = {
   readonly action: 'create' | 'change';
   /** The fields that change. Empty if the record is created. */

@@ -193,9 +193,7 @@ const nullIfMissing = (error: unknown): null => {
 };
 
 type ManifestReadResult =
-  | { readonly kind: 'none' }
-  | { readonly kind: 'unreadable' }
-  | { readonly kind: 'found'; readonly manifest: Manifest };
+  { readonly kind: 'none' } | { readonly kind: 'unreadable' } | { readonly kind: 'found'; readonly manifest: Manifest };
 
 /** Reads the manifest next to a snapshot file, and distinguishes a missing manifest from an unreadable one. */
 export const readManifestFile = async (file: string): Promise<ManifestReadResult> => {

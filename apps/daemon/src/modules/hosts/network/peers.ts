@@ -84,8 +84,7 @@ export const chooseWitnesses = (hosts: readonly ClusterHost[]): string[] =>
 
 /** What to change on a host: its whole configuration, or only the bridge to the LAN. */
 export type NetworkChange =
-  | { readonly config: HostNetworkConfig; readonly baseRevision: string }
-  | { readonly lanBridge: string };
+  { readonly config: HostNetworkConfig; readonly baseRevision: string } | { readonly lanBridge: string };
 
 /**
  * Plans a change from a host's current report. Returns null if the host already has the LAN bridge.
