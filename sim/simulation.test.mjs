@@ -1,4 +1,4 @@
-// Runs every scenario and some fixed seeds. `npm run sim` replays each of them with its timeline.
+// Runs the scenarios, except the long ones, and some fixed seeds. `npm run sim` replays each of them with its timeline.
 import { rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -33,5 +33,6 @@ describe.concurrent('the simulated cluster', () => {
       expectToPass({ seed, faultMinutes: SHORT_SEEDS.includes(seed) ? 1 : 2 }, signal),
     );
 
-  for (const scenario of titles) it(scenario, extended, ({ signal }) => expectToPass({ seed: 1, scenario }, signal));
+  for (const scenario of titles.filter((title) => !title.startsWith('long: ')))
+    it(scenario, extended, ({ signal }) => expectToPass({ seed: 1, scenario }, signal));
 });

@@ -74,6 +74,17 @@ scenario('noisy but even load causes no migration, and a lasting CPU wait causes
   assert.ok(guests.every(({ bootCount }) => bootCount === 1));
 });
 
+scenario('long: a day of noisy but even load causes no migration', async () => {
+  const cluster = await startVmCluster({ replicas: 1, nodes: 2 });
+  const guests = await createTwoOnEachHost(cluster);
+  const random = createRandom(world.seed, 'load');
+  for (let hour = 1; hour <= 24; hour += 1) {
+    for (const endMs = world.nowMs + 60 * MINUTE; world.nowMs < endMs; await sleep(30 * SECOND))
+      for (const guest of guests) guest.busyCpus = random.between(0, 7);
+    assert.deepEqual([hour, await listMoves(cluster), await findObstacle(cluster)], [hour, [], null]);
+  }
+});
+
 scenario('an automatic migration is canceled when another operation starts, and its guest keeps running', async () => {
   const cluster = await startVmCluster({ replicas: 1, nodes: 1 });
   const guests: Guest[] = [];
