@@ -35,7 +35,7 @@ const CONCURRENT_OBSERVATIONS = 8;
 const LIVE_TIMEOUT_MS = 5_000;
 const KEEP_DEPARTED_MS = 30 * 86_400_000;
 const MAX_PROBLEM_LENGTH = 300;
-const NO_SERVICE = 'the host service has not reported; Quorate does not manage the host of the lab or of a container';
+const NO_SERVICE = 'the host service has not reported yet, or does not run, as in a container';
 
 /** Starts the loops. The functions that take a name throw `NOT_FOUND` for an unknown host. */
 export const startInventory = (context: InventoryContext, deps: InventoryDeps) => {
