@@ -47,6 +47,8 @@ const attachBmc = async ({ bridgeNamespace, members }: StorageCluster, member: M
     writeFileSync(getPath(name), text);
   const enter = ['nsenter', `--net=${bridgeNamespace}`];
   await runOrThrow([...enter, 'ip', 'addr', 'add', `${address}/24`, 'dev', 'br0']);
+  // The first login comes from the same namespace.
+  await runOrThrow([...enter, 'ip', 'link', 'set', 'lo', 'up']);
   const { stop } = await startIpmiSim({
     dir,
     address,
