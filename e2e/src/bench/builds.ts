@@ -16,6 +16,8 @@ export type Build = {
   readonly binaries: Binaries;
 };
 
+/** The commit of version 0.5.0. */
+export const PREVIOUS_RELEASE = '594c470';
 const SETUP_TIMEOUT_MS = 30 * 60_000;
 
 /** Returns the build of this checkout. */

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { treeCpuMs } from '../harness/cpu-time';
 import { nodeAnonymousBytes } from '../harness/process-tree';
 import { withBenchCluster } from './bench-cluster';
+import { PREVIOUS_RELEASE } from './builds';
 import { defineInterleavedBenchmark } from './interleaved';
 import { formatMs, median } from './stats';
 
@@ -16,8 +17,6 @@ const SAMPLE_EVERY_MS = 10_000;
 /** The samples cover one minute. */
 const SAMPLES = 6;
 const CONFIG = { node: { enabled: true } };
-/** The commit of version 0.5.0. */
-const BASELINE = '594c470';
 
 const defineIdleBenchmark = (voters: number) =>
   defineInterleavedBenchmark({
@@ -28,12 +27,12 @@ const defineIdleBenchmark = (voters: number) =>
       mib: {
         label: `Anonymous memory of an idle host without etcd, in a cluster of ${voters}`,
         format: (size) => `${size.toFixed(0)} MiB`,
-        target: { ratio: 0.65, baseline: BASELINE },
+        target: { ratio: 0.65, baseline: PREVIOUS_RELEASE },
       },
       cpuMs: {
         label: `CPU time per minute of an idle host with etcd, in a cluster of ${voters}`,
         format: formatMs,
-        target: { ratio: 0.5, baseline: BASELINE },
+        target: { ratio: 0.5, baseline: PREVIOUS_RELEASE },
       },
     },
     measure: (environment) =>

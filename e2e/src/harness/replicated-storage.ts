@@ -1,5 +1,5 @@
 /** Helpers that both drills of replicated storage use. */
-import { StoragePlanSchema } from '@quorate/core/api/storage';
+import type { StoragePlan } from '@quorate/core/api/storage';
 import type { StorageStatus } from '@quorate/core/storage/schemas';
 
 /**
@@ -9,7 +9,8 @@ import type { StorageStatus } from '@quorate/core/storage/schemas';
  * @param disks - The disks, as HOST:ID.
  */
 export const toDiskOptions = (dryRun: string, disks: readonly string[]): string => {
-  const { candidates } = StoragePlanSchema.parse(JSON.parse(dryRun));
+  // The plan is not validated, because it can be from 0.5.0.
+  const { candidates }: StoragePlan = JSON.parse(dryRun);
   const options = disks.map((disk) => {
     const candidate = candidates.find(({ host, id }) => `${host}:${id}` === disk);
     if (candidate === undefined) throw new Error(`disk ${disk} is not available: ${dryRun}`);

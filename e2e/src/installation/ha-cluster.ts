@@ -44,11 +44,8 @@ const createGuests = async (cluster: StorageCluster): Promise<string> => {
   return quorate('vm list');
 };
 
-/** Installs other packages with the steps that work between any two versions, which restart all VMs. */
-const upgrade = async (cluster: StorageCluster, packages: string): Promise<string> => {
-  const { members, api } = cluster;
-  const checksum = execFileSync('sh', ['-c', 'cat "$0"/*.deb | sha256sum', packages], { encoding: 'utf8' });
-  if ((await members[0].host.runOrThrow(`cat ${CHECKSUM_FILE}`)) === checksum) return 'the hosts have these packages';
+/** Copies the Debian packages of a directory to /root/packages on each member. */
+export const copyPackages = (members: readonly Member[], packages: string): void => {
   for (const { host } of members) {
     const dir = path.join(host.getRootDir(), 'root/packages');
     rmSync(dir, { recursive: true, force: true });
@@ -56,6 +53,14 @@ const upgrade = async (cluster: StorageCluster, packages: string): Promise<strin
     for (const file of readdirSync(packages).filter((name) => name.endsWith('.deb')))
       copyFileSync(path.join(packages, file), path.join(dir, file));
   }
+};
+
+/** Installs other packages with the steps that work between any two versions, which restart all VMs. */
+const upgrade = async (cluster: StorageCluster, packages: string): Promise<string> => {
+  const { members, api } = cluster;
+  const checksum = execFileSync('sh', ['-c', 'cat "$0"/*.deb | sha256sum', packages], { encoding: 'utf8' });
+  if ((await members[0].host.runOrThrow(`cat ${CHECKSUM_FILE}`)) === checksum) return 'the hosts have these packages';
+  copyPackages(members, packages);
   await waitForVoters(members[0].host, 3);
   for (const vm of listVms(cluster)) await api.quorate(`vm stop ${vm} --force`);
   await runOnEach(members, 'systemctl stop quorated && dpkg -i /root/packages/*.deb');

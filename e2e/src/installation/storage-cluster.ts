@@ -51,13 +51,16 @@ export const createApi = (host: SystemdHost) => ({
   readVm: async (name: string) => vmKind.resourceSchema.parse(await query(host, 'vms.get', { name })),
 });
 
-/** Installs the packages, and makes each host a voter and a node. */
-export const installCluster = async (members: readonly [NamedHost, ...NamedHost[]]): Promise<void> => {
+/** Installs the packages, and makes each host a voter and a node. The command `invite` creates a join token. */
+export const installCluster = async (
+  members: readonly [NamedHost, ...NamedHost[]],
+  invite = 'host add',
+): Promise<void> => {
   const [{ host: first }, ...others] = members;
   await Promise.all(members.map(({ host }) => host.runOrThrow(INSTALL_NODE, WAIT)));
   await first.runOrThrow('systemctl enable --now quorated && quorated node enable', WAIT);
   for (const [index, { name, host }] of others.entries()) {
-    const { invitation } = JSON.parse(await createApi(first).quorate('host add --json'));
+    const { invitation } = JSON.parse(await createApi(first).quorate(`${invite} --json`));
     await host.runOrThrow(`quorated join --invite ${invitation} --name ${name} --no-restart`, WAIT);
     await host.runOrThrow('systemctl enable --now quorated', WAIT);
     await waitForVoters(first, index + 2);
