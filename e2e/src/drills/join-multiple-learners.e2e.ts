@@ -26,7 +26,7 @@ const startTwoJoins = async (
   const second = cluster.replica(2);
   for (const joiner of [first, second]) expectSuccess(`quorated join on ${joiner.name}`, await cluster.join(joiner));
   second.start(startOptions.second);
-  await waitFor(() => second.output().includes('waiting for another replica'), {
+  await waitFor(() => second.output().includes('waiting for another host'), {
     timeoutMs: 30_000,
     description: `${second.name} to wait for the other join`,
   });
