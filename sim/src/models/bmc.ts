@@ -23,7 +23,7 @@ const SILENCE_MS = 6_000;
 const POWER_WAIT_MS = 2_000;
 const POWER_TIMEOUT_MS = 20_000;
 
-const bmcs = new Map<Host, Bmc>();
+const bmcs = new WeakMap<Host, Bmc>();
 
 export const installBmc = (host: Host): void => {
   const uuid = createHash('sha256').update(host.name).digest('hex').slice(0, 32);
@@ -44,7 +44,8 @@ const logIn = async ({ host, env, argv }: Process, address = '', username = ''):
   if (argv.some((argument) => argument.includes(BMC_LOGIN.password))) violate('a password is on a command line');
   const peers = [...hosts.values()].filter((peer) => peer !== host && bmcs.has(peer) && peer.isOn && !peer.isFrozen);
   const isConnected = peers.length === 0 || peers.some((peer) => canSend(host, peer) && canSend(peer, host));
-  const bmc = [...bmcs.values()].find((candidate) => candidate.address === address);
+  // A later cluster of the same simulator reuses the addresses, so only the current hosts count.
+  const bmc = [...hosts.values()].map((peer) => bmcs.get(peer)).find((candidate) => candidate?.address === address);
   const responds = isConnected && bmc !== undefined && bmc.behavior !== 'silent';
   await sleep(responds ? 50 : SILENCE_MS);
   return responds && username === BMC_LOGIN.username && env.IPMI_PASSWORD === BMC_LOGIN.password ? bmc : null;
