@@ -4,16 +4,16 @@ import { once } from 'node:events';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { readHardwareIds, readPower } from '@quorate/host/bmc';
 import { IPMI_SIM_LOGIN, startIpmiSim } from '@quorate/host/testing/ipmi-sim';
-import { readEnvironment } from '@quorate/kit/environment';
 import { exec } from '@quorate/kit/exec';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { findExecutable } from '@quorate/qemu/probe';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { checkBmcContract } from './bmc';
 
-const searchPath = `${readEnvironment().PATH}:/usr/sbin`;
+const searchPath = `${testPath()}:/usr/sbin`;
 const isInstalled = async (...programs: string[]) =>
   (await Promise.all(programs.map((program) => findExecutable(program, searchPath)))).every(Boolean);
 const hasIpmi = await isInstalled('ipmi_sim', 'ipmitool', 'fence_ipmilan');
@@ -65,7 +65,7 @@ describe.skipIf(!hasRedfish)('the Redfish emulator', { tags: ['extended'], timeo
     const lines = settings.map(([key, value]) => `SUSHY_EMULATOR_${key} = ${JSON.stringify(value)}\n`);
     await writeFile(join(dir, 'config'), `false = False\n${lines.join('')}`);
     const args = `--fake --config ${dir}/config -i ${server.address} -p ${server.port} --ssl-certificate cert --ssl-key key`;
-    const emulator = spawn('sushy-emulator', args.split(' '), { cwd: dir, stdio: 'ignore' });
+    const emulator = spawn('sushy-emulator', args.split(' '), { cwd: dir, env: { PATH: searchPath }, stdio: 'ignore' });
     const exited = once(emulator, 'exit');
     onTestFinished(async () => void (emulator.kill('SIGKILL') && (await exited)));
     const login = { protocol: 'redfish', ...server, insecure: true, username: 'admin', password: 'a "b" = c' } as const;
