@@ -1,8 +1,8 @@
 # The Quorate container image. "docker compose up" builds it for the lab; "docker build -t quorate ." builds it alone.
 
-# Any glibc-based image with Node.js 20.19 or newer, npm, a shell and GNU tar.
+# Any glibc-based image with Node.js 26 or newer, npm, a shell and GNU tar.
 # Quorate itself runs on the version in .node-version, which the build downloads if the base image has another one.
-ARG BASE_IMAGE=node:24-bookworm-slim
+ARG BASE_IMAGE=node:26-bookworm-slim
 
 FROM ${BASE_IMAGE} AS build
 # A mirror of the etcd project's release downloads. The archive is verified against a pinned checksum.

@@ -15,7 +15,7 @@ x-replica: &replica
     network: ${BUILD_NETWORK:-default}
     # The Dockerfile describes these. docker-compose 1.29 passes an unset variable as empty, so the default is repeated here.
     args:
-      BASE_IMAGE: ${BASE_IMAGE:-node:24-bookworm-slim}
+      BASE_IMAGE: ${BASE_IMAGE:-node:26-bookworm-slim}
       ETCD_RELEASES_URL: ${ETCD_RELEASES_URL:-}
   entrypoint: ["sh", "/usr/lib/quorate/compose-lab.sh"]
   restart: unless-stopped

@@ -19,7 +19,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 lib=/usr/lib/quorate runtime=/usr/lib/quorate-runtime
 
 fail() { echo "install.sh: $1" >&2; exit "$2"; }
-# at_least 20.19 "$(node --version)"
+# at_least 26 "$(node --version)"
 at_least() { [ "$(printf '%s\n%s\n' "$1" "$(echo "$2" | grep -oE '[0-9]+(\.[0-9]+)+' | head -n 1)" | sort -V | head -n 1)" = "$1" ]; }
 
 [ "$(id -u)" = 0 ] || fail 'this script must be run as root' 77
@@ -32,7 +32,7 @@ for unit in quorated quorate-agent; do
 done
 
 # has_runtime ETCD_VERSION: whether the PATH has a usable Node.js and, on a new replica, at least that version of etcd.
-has_runtime() { at_least 20.19 "$(node --version 2> /dev/null)" && { [ -n "$as_node$is_upgrade" ] || at_least "$1" "$(etcd --version 2> /dev/null)"; }; }
+has_runtime() { at_least 26 "$(node --version 2> /dev/null)" && { [ -n "$as_node$is_upgrade" ] || at_least "$1" "$(etcd --version 2> /dev/null)"; }; }
 
 # Unpacks into a temporary directory first, so that programs that do not run here never hide those of the system.
 fetch_runtime() {
@@ -51,6 +51,13 @@ fetch_runtime() {
   hash -r
 }
 
+# Node.js needs libatomic, which a minimal system lacks.
+if ! /sbin/ldconfig -p | grep -qF libatomic.so.1; then
+  echo 'installing libatomic1'
+  { apt-get -qq update && apt-get -qq --yes install libatomic1; } < /dev/null > /dev/null ||
+    echo 'install.sh: warning: Node.js may not run until you install libatomic' >&2
+fi
+
 PATH=$runtime/bin:$PATH
 # Node.js and etcd from the archive replace those in $runtime, unless dpkg owns these.
 bundled=
@@ -63,7 +70,7 @@ fi
 problem='they were not found'
 # etcd 3.5 cannot join a cluster that runs 3.6, so the replica's etcd is preferred. Files of the runtime package are left to dpkg.
 if [ -n "$from" ] && ! has_runtime 3.6 && ! dpkg -s quorate-runtime > /dev/null 2>&1; then fetch_runtime; fi
-has_runtime 3.5.26 || fail "Quorate requires Node.js 20.19 or newer and etcd 3.5.26 or newer, but $problem. Install them, or install the quorate-runtime package." 69
+has_runtime 3.5.26 || fail "Quorate requires Node.js 26 or newer and etcd 3.5.26 or newer, but $problem. Install them, or install the quorate-runtime package." 69
 
 version=$(node "$here/quorated.mjs" --version) || fail 'this release does not run on this host, so it was not installed' 69
 

@@ -16,7 +16,7 @@ const options = {
   // Playwright and esbuild locate files relative to their own packages, so they cannot be bundled.
   external: ['@playwright/test', 'esbuild'],
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   format: 'esm',
   sourcemap: 'linked',
   legalComments: 'none',

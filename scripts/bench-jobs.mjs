@@ -16,7 +16,7 @@ const bundleDaemonParts = async () => {
     outfile: join(stateDir, 'bench-jobs', 'daemon-parts.mjs'),
     bundle: true,
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     format: 'esm',
     logLevel: 'error',
     legalComments: 'none',

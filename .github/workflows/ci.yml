@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     # As root on Debian, set-up installs etcd, Chromium and QEMU itself, so no test is skipped for a missing tool.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # The smoke test creates network namespaces.
       options: --privileged --init --shm-size=1g
     timeout-minutes: 45

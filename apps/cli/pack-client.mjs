@@ -64,6 +64,6 @@ function describePackage() {
     types: './index.d.ts',
     exports: { '.': { types: './index.d.ts', default: './index.js' } },
     sideEffects: false,
-    engines: { node: '>=20.19' },
+    engines: { node: '>=26' },
   };
 }

@@ -6,7 +6,7 @@
  *   export QUORATE_ENDPOINTS="https://r1.example:8080 https://r2.example:8080" QUORATE_TOKEN=qrt_api_…
  *   node worker.ts hello
  *
- * Running a TypeScript file requires Node.js 22.18 or later, and "type": "module" in package.json.
+ * Running a TypeScript file requires "type": "module" in package.json.
  * If the replicas use certificates from the cluster CA, set NODE_EXTRA_CA_CERTS=/path/to/cluster-ca.crt.
  */
 import { hostname } from 'node:os';

@@ -17,7 +17,7 @@ export async function bundleClient(outfile) {
     outfile,
     bundle: true,
     platform: 'node',
-    target: 'node20',
+    target: 'node26',
     format: 'esm',
     // `ws` is CommonJS, and requires only modules of Node.js once its native add-ons are disabled. Unlike
     // `createRequire`, this needs no `import.meta`, so an application can bundle the library in any format.

@@ -48,7 +48,7 @@ export async function ensureEtcdVersions({ log }) {
 export function findGo() {
   const go = which('go', [etcdBin, process.env.PATH ?? '', '/usr/local/go/bin'].join(delimiter));
   if (go !== undefined) return go;
-  throw new SetupProblem('Go was not found', { detail: 'Install Go 1.24 or newer and add "go" to the PATH.' });
+  throw new SetupProblem('Go was not found', { detail: 'Install Go 1.27 or newer and add "go" to the PATH.' });
 }
 
 /**
@@ -62,7 +62,7 @@ export async function buildEtcd(version, bin) {
   const dir = mkdtempSync(join(etcdVersionsDir, 'build-'));
   try {
     // Use a temporary module, because "go install PACKAGE@VERSION" rejects modules that have replace directives.
-    writeFileSync(join(dir, 'go.mod'), 'module build\n\ngo 1.24\n');
+    writeFileSync(join(dir, 'go.mod'), 'module build\n\ngo 1.27\n');
     writeFileSync(
       join(dir, 'main.go'),
       'package main\n\nimport _ "go.etcd.io/etcd/server/v3/etcdmain"\n\nfunc main() {}\n',

@@ -101,7 +101,7 @@ export function npmCommand() {
   if (running?.endsWith('npm-cli.js')) return [process.execPath, running];
   if (which('npm') === undefined)
     throw new SetupProblem('npm was not found on the PATH', {
-      detail: 'Install Node.js 20.19 or newer, which includes npm.',
+      detail: 'Install Node.js 26 or newer, which includes npm.',
     });
   return ['npm'];
 }

@@ -18,8 +18,8 @@ import { SetupProblem } from './problem.mjs';
 export const pinnedNode = {
   version: readFileSync(join(root, '.node-version'), 'utf8').trim(),
   sha256: {
-    'linux-x64': '33a44002e9325102d5c6b62ded489d780fa5de598991538bc3c83187718ce48f',
-    'linux-arm64': 'b8f5804352b9aa4f85b08680b5f0f9d98b3fa1f8962ba6666b81bc9d4e1bc04d',
+    'linux-x64': '6ed25b3b5f44fc7cc4802bd4e71535b0a55a0b693f4d60c7f134b0ee06042a33',
+    'linux-arm64': '62ef2e996f2243b00e542354359321a1fad6325906847ae49f6df1db3c2b5f5b',
   },
 };
 

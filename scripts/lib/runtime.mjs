@@ -63,7 +63,7 @@ export async function chooseEtcdToPack({ log, searchPath, pinned = ensurePinnedE
   return withWarning(etcd);
 }
 
-const howToGetEtcd = `Put ${etcdPrograms.join(', ')} from the etcd project's ${pinnedEtcd.version} release on the PATH, or install Go 1.24 or newer, and build again.`;
+const howToGetEtcd = `Put ${etcdPrograms.join(', ')} from the etcd project's ${pinnedEtcd.version} release on the PATH, or install Go 1.27 or newer, and build again.`;
 
 function withWarning(etcd) {
   if (isOlder(etcd.version, wantedEtcd)) {

@@ -31,7 +31,7 @@ function createPrograms(name, content) {
 }
 
 describe('the check that a program is self-contained', () => {
-  const lddOutput = (libraries, glibc = '2.28') =>
+  const lddOutput = (libraries, symbols = 'GLIBC_2.28') =>
     [
       '\tlinux-vdso.so.1 (0x00007f17ba8cf000)',
       '\tlibc.so.6 => /lib/x86_64-linux-gnu/libc.so.6 (0x00007f17ba33e000)',
@@ -39,7 +39,7 @@ describe('the check that a program is self-contained', () => {
       ...libraries.map((line) => `\t${line}`),
       '\n\tVersion information:',
       '\t/usr/bin/node:',
-      `\t\tlibc.so.6 (GLIBC_${glibc}) => /lib/x86_64-linux-gnu/libc.so.6`,
+      `\t\tlibc.so.6 (${symbols}) => /lib/x86_64-linux-gnu/libc.so.6`,
       '\t/lib/x86_64-linux-gnu/libstdc++.so.6:',
       '\t\tlibc.so.6 (GLIBC_2.39) => /lib/x86_64-linux-gnu/libc.so.6',
     ].join('\n');
@@ -47,18 +47,15 @@ describe('the check that a program is self-contained', () => {
   it.each([
     ['an official build', lddOutput(['libstdc++.so.6 => /usr/lib/x86_64-linux-gnu/libstdc++.so.6 (0x1)']), []],
     ["Debian's build", lddOutput(['libnode.so.115 => /lib/x86_64-linux-gnu/libnode.so.115 (0x1)']), ['libnode.so.115']],
-    ['a library that is not found', lddOutput(['libatomic.so.1 => not found']), ['libatomic.so.1']],
-    [
-      'a private copy of a system library',
-      lddOutput(['libstdc++.so.6 => /opt/conda/lib/libstdc++.so.6 (0x1)']),
-      ['/opt/conda/lib/libstdc++.so.6'],
-    ],
+    ['a library that is not found', lddOutput(['libuv.so.1 => not found']), ['libuv.so.1']],
+    ['a host with its own GCC', lddOutput(['libstdc++.so.6 => /usr/local/lib64/libstdc++.so.6 (0x1)']), []],
+    ['a build for a newer libstdc++', lddOutput([], 'GLIBCXX_3.4.32'), ['GLIBCXX_3.4.32']],
     [
       'a private loader',
       lddOutput(['/nix/ld-linux-x86-64.so.2 => /lib64/ld-linux-x86-64.so.2 (0x1)']),
       ['/nix/ld-linux-x86-64.so.2'],
     ],
-    ['a build for a newer glibc', lddOutput([], '2.38'), ['glibc 2.38']],
+    ['a build for a newer glibc', lddOutput([], 'GLIBC_2.38'), ['GLIBC_2.38']],
   ])('lists what a minimal host lacks for %s', (_name, output, missing) => {
     expect(findMissingDependencies(output)).toEqual(missing);
   });

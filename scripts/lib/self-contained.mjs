@@ -6,12 +6,13 @@ import { capture } from './exec.mjs';
 import { SetupProblem } from './problem.mjs';
 
 /**
- * The libraries that the Depends field in deploy/debian/quorate-runtime.control guarantees: libc6 2.34, libstdc++6 and
- * libgcc.
+ * The libraries that the Depends field in deploy/debian/quorate-runtime.control guarantees: libatomic1, libc6 2.34,
+ * libstdc++6 9 and libgcc.
  */
 const guaranteedLibrary =
-  /^(?:ld-linux[\w-]*|libc|libdl|libm|libpthread|libresolv|librt|libutil|libgcc_s|libstdc\+\+)\.so\.\d+$/;
-const guaranteedGlibc = '2.34';
+  /^(?:ld-linux[\w-]*|libatomic|libc|libdl|libm|libpthread|libresolv|librt|libutil|libgcc_s|libstdc\+\+)\.so\.\d+$/;
+/** Their newest symbol versions. Source: "ABI Policy and Guidelines" in the libstdc++ manual. */
+const guaranteedSymbols = { GLIBC: '2.34', GLIBCXX: '3.4.26' };
 const systemDirectory = /^(?:\/usr)?\/lib(?:64)?\//;
 
 /**
@@ -36,13 +37,13 @@ export async function whyNotSelfContained(program) {
 
 /**
  * @param {string} lddOutput The output of `ldd -v`.
- * @returns {string[]} The libraries, and the glibc version, that a minimal host lacks.
+ * @returns {string[]} The libraries, and the symbol versions, that a minimal host lacks.
  */
 export function findMissingDependencies(lddOutput) {
   const [libraries, versions = ''] = lddOutput.split('Version information:');
   const missing = [];
   for (const line of libraries.split('\n')) {
-    const [name, path = name] = line
+    const [name] = line
       .trim()
       .replace(/ \(0x\w+\)$/, '')
       .split(' => ');
@@ -50,14 +51,13 @@ export function findMissingDependencies(lddOutput) {
     if (!guaranteedLibrary.test(basename(name))) missing.push(basename(name));
     // The loader is listed by its absolute path, and a program from Nix or Homebrew names a loader of its own.
     else if (name.startsWith('/') && !systemDirectory.test(name)) missing.push(name);
-    else if (!systemDirectory.test(path)) missing.push(path.startsWith('/') ? path : name);
   }
   // The first block is about the program itself. The following blocks are about this host's libraries.
   const [, ownBlock = ''] = versions.split(/^\t\S.*:$/m);
-  const tooNew = [...ownBlock.matchAll(/\(GLIBC_(\d+\.\d+)/g)]
-    .map(([, version]) => version)
-    .filter((version) => isOlder(guaranteedGlibc, version));
-  return tooNew.length === 0 ? missing : [...missing, `glibc ${tooNew.sort().at(-1)}`];
+  const tooNew = [...ownBlock.matchAll(/\((GLIBC|GLIBCXX)_([\d.]+)\)/g)]
+    .filter(([, family, version]) => isOlder(guaranteedSymbols[family], version))
+    .map(([, family, version]) => `${family}_${version}`);
+  return [...missing, ...new Set(tooNew)];
 }
 
 function isElf(file) {

@@ -39,7 +39,7 @@ import { ensureTinyLinux } from './tiny-linux.mjs';
 import { quietEnv } from './turbo.mjs';
 
 /** Older Node.js releases lack features that the bundles use. Keep this in sync with package.json. */
-const minimumNode = [20, 19];
+const minimumNode = 26;
 
 const programs = (packageByProgram) => (options) => installPrograms(packageByProgram, options);
 
@@ -145,9 +145,8 @@ export function printProblem(problem) {
 }
 
 function checkNode() {
-  const [major, minor] = process.versions.node.split('.').map(Number);
-  if (major > minimumNode[0] || (major === minimumNode[0] && minor >= minimumNode[1])) return;
-  throw new SetupProblem(`Node.js ${minimumNode.join('.')} or newer is required, but this is ${process.versions.node}`);
+  if (Number.parseInt(process.versions.node, 10) >= minimumNode) return;
+  throw new SetupProblem(`Node.js ${minimumNode} or newer is required, but this is ${process.versions.node}`);
 }
 
 /** The tools are provided in sequence, because apt runs one installation at a time. */
@@ -170,7 +169,6 @@ async function provideTools(needs, { require, log }) {
 
 function describeTools({ etcd, chromium }) {
   const parts = ['ready', `Node.js ${process.versions.node}`];
-  if (Number.parseInt(process.versions.node, 10) < 24) parts.push('metrics history off (requires Node.js 24)');
   if (etcd !== undefined) parts.push(`etcd ${etcd.version} from ${etcd.bin}`);
   if (chromium !== undefined) parts.push(`Chromium ${chromium}`);
   return parts.join(', ');

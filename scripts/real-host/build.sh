@@ -8,7 +8,7 @@ suite=$1
 mirror=$2
 
 # tiny-initramfs only satisfies the kernel package's dependency. The harness creates its own initrd from BusyBox.
-system=linux-image-amd64,tiny-initramfs,busybox-static,kmod,systemd-sysv,udev,dbus,e2fsprogs,procps
+system=libatomic1,linux-image-amd64,tiny-initramfs,busybox-static,kmod,systemd-sysv,udev,dbus,e2fsprogs,procps
 harness=qemu-guest-agent,socat,strace,nfs-kernel-server
 # "quorated node enable" would install these packages, but the hosts cannot reach a mirror.
 node=qemu-system-x86,qemu-utils,ovmf,swtpm,xz-utils,zstd,restic

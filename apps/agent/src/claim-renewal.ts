@@ -81,7 +81,7 @@ export const startNodeRenewal = (
     }
   };
   const run = async (): Promise<void> => {
-    for (let lastRequestMs = 0; !signal.aborted; ) {
+    for (let lastRequestMs = 0; !signal.aborted;) {
       // The boot clock exists only on Linux, so a node without HA VMs does not read it.
       const nowMs = claims.size === 0 ? 0 : sinceBootMs();
       const held = [...claims.values()].filter((claim) => claim.isWatched && !hasEnded(claim));
@@ -181,7 +181,7 @@ const ensureWatchdog = async ({ files, launcher }: Renewer, claim: HeldClaim): P
 const acquire = async (renewer: Renewer, claim: HeldClaim, { signal, onGranted }: HoldOptions): Promise<void> => {
   const { clock, files } = renewer;
   const mayHaveRun = files.read(claim.id) !== null;
-  for (const untilMs = clock.monotonic() + HANDOVER_TIMEOUT_MS; claim.deadlineMs === 0; ) {
+  for (const untilMs = clock.monotonic() + HANDOVER_TIMEOUT_MS; claim.deadlineMs === 0;) {
     await renew(renewer, claim, signal).catch((error: unknown) => {
       if (isAppError(error, 'VM_BUSY') && clock.monotonic() < untilMs) return clock.sleep(RETRY_DELAY_MS, signal);
       throw explainTimeout(error, claim, signal);

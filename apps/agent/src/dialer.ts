@@ -175,7 +175,7 @@ const keepConnected = async (
 ): Promise<void> => {
   const backoff = createBackoff(RECONNECT_BACKOFF);
   const failures = createFailureLog(logger, `connection to ${url}`, clock);
-  for (let failedAttempts = 0; !signal.aborted && (failedAttempts === 0 || isNeeded(url)); ) {
+  for (let failedAttempts = 0; !signal.aborted && (failedAttempts === 0 || isNeeded(url));) {
     const startedAtMs = clock.monotonic();
     try {
       await run();

@@ -1,5 +1,6 @@
 /** Measures the metrics history: the CPU time of collecting it, the size of a year, and the time to read a year. */
 import path from 'node:path';
+import { DatabaseSync } from 'node:sqlite';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HistoryOutputSchema } from '@quorate/core/api/history';
 import { vmKind } from '@quorate/core/api/vms';
@@ -8,12 +9,6 @@ import { log } from '../bench-jobs/report';
 import { type Fleet, type FleetSize, step, withFleet } from './fleet';
 import { measureCpu } from './measurements';
 import type { Report } from './results';
-
-type Database = {
-  readonly exec: (sql: string) => void;
-  readonly prepare: (sql: string) => { readonly get: () => { readonly value: number } };
-  readonly close: () => void;
-};
 
 const MEASURED_MINUTES = 3;
 const FILLED_VMS = 20;
@@ -37,10 +32,11 @@ const measureIdle = async (fleet: Fleet) => {
 
 /** Copies a row of some VMs to every step of a year, directly in the first replica's file. Returns the bytes per VM. */
 const fillYear = ({ cluster }: Fleet, ids: readonly string[]): number => {
-  const sqlite = process.getBuiltinModule('node:sqlite') as { DatabaseSync: new (file: string) => Database };
-  const database = new sqlite.DatabaseSync(path.join(cluster.replica(0).dataDir, 'history', 'metrics-v1.db'));
+  const database = new DatabaseSync(path.join(cluster.replica(0).dataDir, 'history', 'metrics-v1.db'));
   const getBytes = () =>
-    database.prepare('SELECT page_count * page_size AS value FROM pragma_page_count, pragma_page_size').get().value;
+    Number(
+      database.prepare('SELECT page_count * page_size AS value FROM pragma_page_count, pragma_page_size').get()?.value,
+    );
   const isFilled = `subject IN (${ids.map((id) => `'${id}'`).join()})`;
   const nowMinute = Math.floor(Date.now() / MINUTE_MS);
   database.exec('PRAGMA busy_timeout = 10000; BEGIN IMMEDIATE');
@@ -83,9 +79,8 @@ const measureReads = async (fleet: Fleet) => {
   return { kibPerVm: bytesPerVm / 1_024, hourMs: median(hours), yearMs: median(years) };
 };
 
-/** Runs the same fleet without and with the history. Requires Node.js 24. */
+/** Runs the same fleet without and with the history. */
 export const measureHistory = async (size: FleetSize & { readonly replicas: number }): Promise<Report> => {
-  if (Number.parseInt(process.versions.node, 10) < 24) throw new Error('--history requires Node.js 24');
   const options = { ...size, extraVms: 0, hasNetworks: true };
   const off = await withFleet({ ...options, config: { history: { enabled: false } } }, (fleet) =>
     step('measured without the history', () => measureIdle(fleet)),

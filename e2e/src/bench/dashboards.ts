@@ -100,7 +100,7 @@ const withDashboards = async ({ follower, token, sendsProbes }: DashboardOptions
 
 /** Requests /healthz whenever nothing has been received for `PROBE_EVERY_MS`, until the signal aborts. */
 const probeWhenSilent = async (replica: Replica, streams: readonly Stream[], signal: AbortSignal): Promise<void> => {
-  for (let respondedAtMs = 0; ; ) {
+  for (let respondedAtMs = 0; ;) {
     const remainingMs =
       Math.max(respondedAtMs, ...streams.map((stream) => stream.lastDataAtMs())) + PROBE_EVERY_MS - performance.now();
     await sleep(Math.max(0, remainingMs), undefined, { signal });

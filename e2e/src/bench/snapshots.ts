@@ -72,7 +72,7 @@ export const waitForVerification = async (cluster: Cluster, replica: Replica): P
 /** Waits until the cluster lists at least `count` backups, and all backups are verified on every replica. */
 export const waitForBackupCopies = async (cluster: Cluster, count: number): Promise<void> => {
   const areAllVerified = async (): Promise<boolean> => {
-    for (let cursor: string | null = ''; cursor !== null; ) {
+    for (let cursor: string | null = ''; cursor !== null;) {
       const page = ListSnapshotsOutputSchema.parse(
         await getJson(cluster, cluster.replica(0), `/v1/backups?limit=500${cursor && `&cursor=${cursor}`}`),
       );

@@ -27,7 +27,7 @@ export const startWriteStream = (
   let failed = 0;
   const stalls: number[] = [];
   const writers = endpoints.map(async (endpoint) => {
-    for (let lastAt = performance.now(); !stopController.signal.aborted; ) {
+    for (let lastAt = performance.now(); !stopController.signal.aborted;) {
       if (await endpoint.write(options.timeoutMs)) {
         acknowledged += 1;
         stalls.push(performance.now() - lastAt);

@@ -48,7 +48,7 @@ export const timeFullSearch =
         await getJson(cluster, cluster.replica(1), `${route}${cursor && `&cursor=${encodeURIComponent(cursor)}`}`),
       ).nextCursor;
     return measureMs(async () => {
-      for (let cursor: string | null = ''; cursor !== null; ) cursor = await next(cursor);
+      for (let cursor: string | null = ''; cursor !== null;) cursor = await next(cursor);
     });
   };
 const PageSchema = z.object({ nextCursor: z.string().nullable() });

@@ -26,7 +26,7 @@ export const watchLeaders = (replicas: readonly Replica[]): LeaderWatch => {
   const violations: LeaderObservation[] = [];
   let rounds = 0;
   const watching = (async () => {
-    for (let previous: readonly string[] = []; !stopping.signal.aborted; ) {
+    for (let previous: readonly string[] = []; !stopping.signal.aborted;) {
       const current = await pollLeaders(replicas);
       const repeated = current.filter((name) => previous.includes(name));
       if (repeated.length > 1) violations.push({ at: new Date().toISOString(), names: repeated });

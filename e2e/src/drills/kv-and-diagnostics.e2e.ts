@@ -125,7 +125,7 @@ describe('the key-value store and diagnostics', () => {
     await expect.poll(() => messages.length).toBe(1);
     let done = 0;
     const count = async (api: ReturnType<typeof clientAt>): Promise<void> => {
-      for (let increments = 0; increments < INCREMENTS_PER_WRITER; ) {
+      for (let increments = 0; increments < INCREMENTS_PER_WRITER;) {
         const { value, version: ifVersion } = await api.kv.get.query({ key: 'count' });
         const errorMessage = await api.kv.put
           .mutate({ key: 'count', value: String(Number(value) + 1), ifVersion })

@@ -182,7 +182,7 @@ describe.runIf(isInstalled && (await hasNamespaces()))('replicas behind load bal
     await children['writers']?.stop();
     const survivor = getCluster().replicas.find((replica) => replica !== victim);
     const stored: string[] = [];
-    for (let cursor: string | null | undefined; cursor !== null; ) {
+    for (let cursor: string | null | undefined; cursor !== null;) {
       const page = ListKvOutputSchema.parse(await survivor?.query('kv.list', { limit: 200, cursor }));
       stored.push(...page.entries.map(({ key }) => key));
       cursor = page.nextCursor;

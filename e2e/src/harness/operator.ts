@@ -136,7 +136,7 @@ export const createOperator = (firstReplica: Replica): Operator => {
     members,
     tokens: async (via) => {
       const all: JoinToken[] = [];
-      for (let cursor: string | null = ''; cursor !== null; ) {
+      for (let cursor: string | null = ''; cursor !== null;) {
         const urlPath = `/v1/nodes/join-tokens?limit=200${cursor === '' ? '' : `&cursor=${encodeURIComponent(cursor)}`}`;
         const page: ListJoinTokensOutput = ListJoinTokensOutputSchema.parse(await get(via, urlPath));
         all.push(...page.tokens);

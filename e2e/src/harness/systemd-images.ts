@@ -31,7 +31,7 @@ export type ImageOptions = {
 type Layer = { readonly name: string; readonly install: string };
 
 const PACKAGES =
-  'ca-certificates,curl,iproute2,jq,libstdc++6,netcat-openbsd,openssh-server,procps,sudo,systemd,systemd-sysv';
+  'ca-certificates,curl,iproute2,jq,libatomic1,libstdc++6,netcat-openbsd,openssh-server,procps,sudo,systemd,systemd-sysv';
 export const LIMITS = ['--ulimit', 'nofile=20000:20000', '--ulimit', 'nproc=10000:10000'];
 const NETWORK_PACKAGES = 'conntrack dnsmasq-base haproxy iputils-ping nftables wireguard-go wireguard-tools';
 const CEPH_PACKAGES = 'ceph-common ceph-mgr ceph-mon ceph-osd nftables python3-rados qemu-block-extra';

@@ -14,7 +14,7 @@ export type WaitOptions = {
  */
 export const waitFor = async <T>(check: () => T | Promise<T>, options: WaitOptions): Promise<NonNullable<T>> => {
   const deadline = performance.now() + options.timeoutMs;
-  for (let lastError: unknown; ; ) {
+  for (let lastError: unknown; ;) {
     options.signal?.throwIfAborted();
     try {
       const value = await check();

@@ -50,7 +50,7 @@ const logJoinStates = async (
   joiner: Replica,
   options: { readonly via: Replica; readonly log: (text: string) => void; readonly signal: AbortSignal },
 ): Promise<void> => {
-  for (let lastLine = ''; !options.signal.aborted; ) {
+  for (let lastLine = ''; !options.signal.aborted;) {
     const join = await cluster
       .status(options.via)
       .then((status) => status.joins.find((candidate) => candidate.name === joiner.name))

@@ -66,7 +66,6 @@ const withRecentPeriod = (path: string) => (): string => {
   return `${path}&from=${new Date(nowMs - CHART_PERIOD_MS).toISOString()}&to=${new Date(nowMs).toISOString()}`;
 };
 
-/** Times out if the metrics history is off, as it is before Node.js 24. */
 const waitForCharts = (page: Page): Promise<void> => page.locator('main figure canvas').first().waitFor(SLOW);
 
 const loseQuorum = async (page: Page, { cluster }: DemoCluster): Promise<void> => {

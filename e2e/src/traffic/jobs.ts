@@ -74,7 +74,7 @@ export const startJobTraffic = (
  */
 export const listAllJobs = async (via: Replica, token: string): Promise<readonly Job[]> => {
   const jobs: Job[] = [];
-  for (let cursor = ''; ; ) {
+  for (let cursor = ''; ;) {
     const response = await via.call({
       path: `/v1/jobs?limit=200${cursor === '' ? '' : `&cursor=${encodeURIComponent(cursor)}`}`,
       token,

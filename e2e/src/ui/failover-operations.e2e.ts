@@ -111,7 +111,6 @@ test.describe('dashboard operations during replica failures', () => {
     await page.getByLabel('Description').fill('in flight');
     const create = page.getByRole('button', { name: 'Create invitation' });
     const killed = Promise.all(lostReplicas.map((replica) => replica.killAll()));
-    // biome-ignore lint/correctness/noPlaywrightMissingAwait: the assertion runs during the click and is awaited below
     const bannerVisible = expect(
       page.getByText('No quorum: this host cannot reach the other hosts', { exact: true }),
     ).toBeVisible({

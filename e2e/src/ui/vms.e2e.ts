@@ -110,7 +110,7 @@ test.describe('the life cycle of a VM in the dashboard', () => {
     await saveScreenshot(page, 'first-machine-screen');
     await page.getByRole('radio', { name: 'Serial' }).click();
     await vmsPage.openTab('Summary');
-    // The history requires Node.js 24, and stores its first values after a full minute.
+    // The history stores its first values after a full minute.
     const hasHistory = Number.parseInt(process.versions.node, 10) >= 24;
     const metrics = page.getByRole('region', { name: 'Metrics' });
     await expect(metrics).toContainText(hasHistory ? /CPU usage[\d.]+%/ : 'history is off', guestWait);

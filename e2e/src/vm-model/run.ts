@@ -6,7 +6,7 @@ import { appendFileSync } from 'node:fs';
 import path from 'node:path';
 import { TINY_IMAGE } from '@quorate/core/api/images';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { backUpCluster } from './cluster-restores';
 import { cancelJob, crashAgent, crashLeader, crashReplica, cutNodePower, waitForLinks } from './interruptions';
 import { BYSTANDER_PREFIX, NODES, PORTS, PROJECTS } from './model';
@@ -103,7 +103,11 @@ export const runRandomOperations = async (
   const model = { vms: [], backups: [], groups: [] };
   const state: State = { model, clusterBackups: [], undoable: null };
   const run: Run = { testbed, state, log, counts, target };
-  const steps = fc.sample(createStepArbitrary(), { seed, numRuns: 500 + target * STEPS_PER_OPERATION, unbiased: true });
+  const steps = await fc.sample<Step>(createStepArbitrary(), {
+    seed,
+    numRuns: 500 + target * STEPS_PER_OPERATION,
+    plugins: [fc.unbiased()],
+  });
   const commands = steps.map(
     (step): fc.AsyncCommand<State, Testbed> => ({ check: () => !isComplete(run), run: () => runStep(run, step) }),
   );

@@ -26,7 +26,7 @@ export type ClientSocket = {
 };
 
 /**
- * The platform functions that the client depends on. Browsers and Node.js 20 or later provide them, and tests
+ * The platform functions that the client depends on. Browsers and Node.js provide them, and tests
  * substitute their own.
  */
 export type ClientPorts = {

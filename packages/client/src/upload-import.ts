@@ -64,7 +64,7 @@ export const uploadImport = async (upload: Upload, ports: UploadImportPorts): Pr
   /** Undefined if it must be read again, and null if the job has ended. */
   let status: VmImportStatus | null | undefined;
   try {
-    for (let delayMs = DELAY_MS.first; ; ) {
+    for (let delayMs = DELAY_MS.first; ;) {
       if (status === undefined) status = await ports.getStatus().catch(tolerate.failure);
       if (status === null || (status !== undefined && status.jobId !== jobId)) return false;
       if (status !== undefined) ports.onStatus(status);

@@ -181,7 +181,7 @@ const takeLines = (entry: HeldJob): Line[] => {
   const text = `${entry.droppedLines} log lines were dropped, because the handler wrote faster than they could be sent`;
   const lines: Line[] = entry.droppedLines === 0 ? [] : [{ stream: 'err', text }];
   entry.droppedLines = 0;
-  for (let chars = 0; entry.lines.length > 0 && lines.length < LINE_LIMITS.count && chars < LINE_LIMITS.chars; ) {
+  for (let chars = 0; entry.lines.length > 0 && lines.length < LINE_LIMITS.count && chars < LINE_LIMITS.chars;) {
     const line = entry.lines.shift() as Line;
     chars += charsOf(line);
     entry.logChars -= charsOf(line);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { keyBytes, keyText, prefixRange } from './key-range';
 
@@ -27,9 +27,9 @@ describe('prefixRange', () => {
     expect(prefixRange('', { from: 'a', before: 'b' })).toEqual({ key: keyBytes('a'), rangeEnd: keyBytes('b') });
   });
 
-  it('contains exactly the keys that start with the prefix', () => {
+  it('contains exactly the keys that start with the prefix', async () => {
     const text = fc.string({ unit: 'grapheme', minLength: 1, maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(text, text, (prefix, other) => {
         const range = prefixRange(prefix);
         expect(isInRange(keyBytes(prefix + other), range)).toBe(true);

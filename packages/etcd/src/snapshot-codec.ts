@@ -96,7 +96,7 @@ async function* splitIntoMembers(plain: AsyncIterable<Uint8Array>): AsyncGenerat
   let member = Buffer.allocUnsafeSlow(MEMBER_BYTES);
   let bytes = 0;
   for await (const chunk of plain) {
-    for (let offset = 0; offset < chunk.length; ) {
+    for (let offset = 0; offset < chunk.length;) {
       const part = chunk.subarray(offset, offset + MEMBER_BYTES - bytes);
       member.set(part, bytes);
       bytes += part.length;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createSnapshotResponseParser } from './snapshot-stream';
 
@@ -29,8 +29,8 @@ const messages = fc.array(
 );
 
 describe('createSnapshotResponseParser', () => {
-  it('extracts all blobs in order, however the stream is split', () => {
-    fc.assert(
+  it('extracts all blobs in order, however the stream is split', async () => {
+    await fc.assert(
       fc.property(messages, fc.array(fc.integer({ min: 1, max: 900 }), { minLength: 1 }), (sent, chunkSizes) => {
         const stream = Buffer.concat(sent.map(message));
         const parser = createSnapshotResponseParser();

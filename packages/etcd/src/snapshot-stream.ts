@@ -125,7 +125,7 @@ async function* readFromFile(
   // Allocating a buffer per batch would cost as much as reading and hashing it.
   const buffer = Buffer.allocUnsafeSlow(batchBytes);
   try {
-    for (let offset = from; offset < end; ) {
+    for (let offset = from; offset < end;) {
       const startedAt = performance.now();
       const { bytesRead } = await file.read(buffer, 0, Math.min(batchBytes, end - offset), offset);
       if (bytesRead === 0)

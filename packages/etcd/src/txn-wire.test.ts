@@ -1,7 +1,7 @@
 // Property tests that compare the handwritten protobuf encoders and decoders with the generated code.
 
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Compare, KeyValue, Op } from './api';
 import { Event_EventType } from './gen/kv_pb';
@@ -93,8 +93,8 @@ const toOp = (request: WireOp): Op => {
 const wireKeyValue = (kv: KeyValue) => ({ ...kv, key: keyBytes(kv.key), version: 3n });
 
 describe('encodeTxn', () => {
-  it('produces bytes that the generated code decodes to the same transaction', () => {
-    fc.assert(
+  it('produces bytes that the generated code decodes to the same transaction', async () => {
+    await fc.assert(
       fc.property(txn, (sent) => {
         expect(readTxn(encodeTxn(sent))).toEqual(sent);
       }),
@@ -110,8 +110,8 @@ describe('encodeTxn', () => {
 describe('decodeTxnResult', () => {
   const header = (revision: bigint) => ({ clusterId: 2n ** 63n + 5n, memberId: 7n, revision, raftTerm: 9n });
 
-  it('returns the revision and the first key of each get, in order', () => {
-    fc.assert(
+  it('returns the revision and the first key of each get, in order', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.option(keyValue, { nil: null }), { maxLength: 8 }),
         long,
@@ -147,8 +147,8 @@ describe('decodeTxnResult', () => {
 });
 
 describe('decodeRangeResult', () => {
-  it('decodes what the generated code encodes', () => {
-    fc.assert(
+  it('decodes what the generated code encodes', async () => {
+    await fc.assert(
       fc.property(fc.array(keyValue, { maxLength: 10 }), long, long, fc.boolean(), (kvs, revision, count, more) => {
         const message = create(RangeResponseSchema, { header: { revision }, kvs: kvs.map(wireKeyValue), count, more });
         expect(decodeRangeResult(toBinary(RangeResponseSchema, message))).toMatchObject({ kvs, revision, count, more });
@@ -158,7 +158,7 @@ describe('decodeRangeResult', () => {
 });
 
 describe('decodeWatchMessage', () => {
-  it('decodes what the generated code encodes', () => {
+  it('decodes what the generated code encodes', async () => {
     const event = fc.record({ kind: fc.constantFrom('put' as const, 'delete' as const), kv: keyValue });
     const flags = fc.record({
       created: fc.boolean(),
@@ -166,7 +166,7 @@ describe('decodeWatchMessage', () => {
       fragment: fc.boolean(),
       cancelReason: fc.string({ unit: 'binary' }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(event, { maxLength: 10 }), flags, long, long, (events, rest, revision, compactRevision) => {
         const wireEvents = events.map(({ kind, kv }) => ({
           type: kind === 'delete' ? Event_EventType.DELETE : Event_EventType.PUT,

@@ -214,7 +214,7 @@ const readVarint = (bytes: Uint8Array, cursor: { offset: number }): bigint | nul
 
 /** Applies etcd's rule that a record is torn if one of its sectors is all zeros. */
 const isTornAt = (record: Uint8Array, offset: number): boolean => {
-  for (let start = 0; start < record.length; ) {
+  for (let start = 0; start < record.length;) {
     const end = Math.min(record.length, start + SECTOR_BYTES - ((offset + start) % SECTOR_BYTES));
     if (record.subarray(start, end).every((byte) => byte === 0)) return true;
     start = end;

@@ -102,7 +102,7 @@ const skimFile = async (file: string): Promise<SkimmedFile> => {
   const buffer = Buffer.allocUnsafe(READ_CHUNK_BYTES);
   const handle = await open(file);
   try {
-    for (let rest: Buffer = Buffer.alloc(0); ; ) {
+    for (let rest: Buffer = Buffer.alloc(0); ;) {
       const { bytesRead } = await handle.read(buffer, 0, READ_CHUNK_BYTES);
       const bytes = Buffer.concat([rest, buffer.subarray(0, bytesRead)]);
       const { offset, end } = skimRecords(bytes, (type, data) =>

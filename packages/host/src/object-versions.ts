@@ -36,7 +36,7 @@ export const listVersions = async (
     pending.set(key, history);
     return history;
   };
-  for (let position: Position | null = {}; position !== null; ) {
+  for (let position: Position | null = {}; position !== null;) {
     const command = new sdk.ListObjectVersionsCommand({ Bucket, Prefix, Delimiter: '/', ...position });
     const page: ListObjectVersionsOutput = await client.send(command, { abortSignal });
     const toEntry = createEntryReader(page);

@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { findExecve, inspectRunningRelease } from './running-release';
+import { inspectRunningRelease } from './running-release';
 
 let directory = '';
 beforeEach(async () => {
@@ -51,11 +51,8 @@ it('reads the version again after the new build has failed to run', async () => 
 
 it('is restarted by systemd only if systemd started this process directly', async () => {
   const paths = { file: join(directory, 'none'), executable: '' };
-  const execMode = findExecve() === null ? null : 'exec';
   expect((await inspectRunningRelease({ ...paths, env: { SYSTEMD_EXEC_PID: String(process.pid) } })).restarts).toBe(
     'supervisor',
   );
-  expect((await inspectRunningRelease({ ...paths, env: { SYSTEMD_EXEC_PID: '1' } })).restarts).toBe(
-    execMode ?? 'manual',
-  );
+  expect((await inspectRunningRelease({ ...paths, env: { SYSTEMD_EXEC_PID: '1' } })).restarts).toBe('exec');
 });

@@ -2,7 +2,6 @@
  * Compares the Quorate release that this process runs with the release that is now installed on disk, so that a rolling
  * upgrade can tell whether a restart would start a new version.
  */
-import type { Programs } from '@quorate/core/cluster/programs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { raceAbort } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
@@ -13,8 +12,8 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The release that this process runs, and its state on disk. */
 export type RunningRelease = {
-  /** How this process is restarted: by systemd (`supervisor`), by re-executing (`exec`) or manually (`manual`). */
-  readonly restarts: Programs['quorate']['restarts'];
+  /** How this process is restarted: by systemd (`supervisor`) or by re-executing (`exec`). */
+  readonly restarts: 'exec' | 'supervisor';
   /** The path to execute to start the release that is installed now. */
   readonly executable: string;
   /**
@@ -52,7 +51,9 @@ export const inspectRunningRelease = async (options: {
     return { stamp, version };
   };
   return {
-    restarts: chooseRestartMethod(options.env),
+    // systemd restarts the daemon through launch.sh, which selects the Node.js of quorate-runtime. A re-executed daemon
+    // would keep the path of its current Node.js.
+    restarts: isSystemdService(options.env) ? 'supervisor' : 'exec',
     executable,
     readNewVersion: async (signal) => {
       const stamp = await readFileStamp(file);
@@ -61,21 +62,6 @@ export const inspectRunningRelease = async (options: {
       return raceAbort(check.version, signal);
     },
   };
-};
-
-type Execve = (file: string, args: readonly string[], env: Readonly<Record<string, string>>) => void;
-
-/** Returns `process.execve`, which replaces this process and never returns. Returns null before Node.js 22.15. */
-export const findExecve = (): Execve | null => {
-  const execve: unknown = Reflect.get(process, 'execve');
-  return typeof execve === 'function' ? (...args) => Reflect.apply(execve, process, args) : null;
-};
-
-const chooseRestartMethod = (env: Environment): RunningRelease['restarts'] => {
-  // systemd restarts the daemon through launch.sh, which selects the Node.js of quorate-runtime. A re-executed daemon
-  // would keep the path of its current Node.js.
-  if (isSystemdService(env)) return 'supervisor';
-  return findExecve() === null ? 'manual' : 'exec';
 };
 
 /** systemd sets SYSTEMD_EXEC_PID to the PID of the process that it started, so child processes do not match. */

@@ -13,8 +13,7 @@ export const isTimeout = (error: unknown): boolean => hasName(error, 'TimeoutErr
 /**
  * Returns a signal that aborts when `signal` aborts, or with a TimeoutError after `ms` milliseconds.
  *
- * This function avoids `AbortSignal.any`, which on Node.js 20 retains every combined signal for as long as the outer
- * signal lives. The signal returned here is retained for at most `ms`.
+ * A long-lived `signal` retains the returned one for at most `ms`.
  */
 export const withTimeout = (signal: AbortSignal | undefined, ms: number): AbortSignal => {
   if (signal?.aborted) return signal;

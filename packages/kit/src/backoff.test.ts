@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createBackoff } from './backoff';
 
@@ -10,8 +10,8 @@ describe('createBackoff', () => {
     expect(backoff.next()).toBe(100);
   });
 
-  it('applies jitter without exceeding the maximum', () => {
-    fc.assert(
+  it('applies jitter without exceeding the maximum', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.double({ min: 0, max: 0.999, noNaN: true }), { minLength: 1, maxLength: 60 }),
         (randoms) => {

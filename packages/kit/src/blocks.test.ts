@@ -74,7 +74,7 @@ it('carries frames of any size in both directions, and frees the chunks of the s
   const frames: Frame[] = [];
   const chunks: Buffer[] = [];
   const sendBack: SendFrame = exchangeFrames(client, ({ type, id, body }) => sendBack(type, id, body));
-  client.on('data', (chunk) => chunks.push(chunk));
+  client.on('data', (chunk: Buffer) => chunks.push(chunk));
   const send = exchangeFrames(accepted, (frame) => frames.push(frame));
   const bodies = [0, 1, 65_520, 0, 8 * MIB, 5, 0].map((bytes) => randomBytes(bytes));
   for (const [id, body] of bodies.entries()) send('data', id, body);

@@ -1,4 +1,3 @@
-/// <reference lib="es2024.arraybuffer" />
 /**
  * Reads bulk data from sockets and pipes, and frees its memory as soon as it has been used.
  *
@@ -17,10 +16,9 @@ const DISPOSABLE = Symbol('disposable');
 /**
  * Frees a buffer that nothing else uses, after which the buffer and all its views are empty. A buffer that is only a
  * part of its memory, such as a slice or a small buffer from the pool of Node.js, is left to the garbage collector.
- * So is every buffer on Node.js 20, which has no `transfer`.
  */
 export const freeBuffer = ({ buffer, length }: Uint8Array): void => {
-  if (length > 0 && length === buffer.byteLength && buffer instanceof ArrayBuffer) buffer.transfer?.(0);
+  if (length > 0 && length === buffer.byteLength && buffer instanceof ArrayBuffer) buffer.transfer(0);
 };
 
 /** Marks a buffer that its creator no longer uses, so that a stream of `wire.ts` frees it after sending it. */

@@ -158,7 +158,7 @@ async function* readChunks(openFile: () => Promise<FileHandle>, options: ReadOpt
   const { start = 0, end = Number.POSITIVE_INFINITY, highWaterMark = CHUNK_BYTES } = options;
   const file = await openFile();
   try {
-    for (let position = start; position <= end; ) {
+    for (let position = start; position <= end;) {
       const length = Math.min(highWaterMark, end + 1 - position);
       const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(length), 0, length, position);
       if (bytesRead === 0) return;

@@ -101,7 +101,7 @@ const createFrameParser = (onFrame: (frame: Frame) => void): ((chunk: Buffer) =>
   let target = header;
   let filledBytes = 0;
   return (chunk) => {
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const copiedBytes = chunk.copy(target, filledBytes, position);
       position += copiedBytes;
       filledBytes += copiedBytes;

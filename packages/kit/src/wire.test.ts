@@ -1,9 +1,10 @@
-import { Duplex, duplexPair, PassThrough, Readable } from 'node:stream';
+import { type Duplex, duplexPair, PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { createLatch } from './abort';
 import { markDisposable } from './blocks';
+import { toDuplex } from './duplex';
 import { openWire } from './wire';
 
 const { signal } = new AbortController();
@@ -51,7 +52,7 @@ it('frees only the disposable buffers of a stream, and only after it has sent th
   // Each buffer is larger than the flow control window.
   const chunks = [markDisposable(Buffer.alloc(2 ** 21, 1)), Buffer.alloc(2 ** 21, 2)];
   const expected = Buffer.concat(chunks);
-  const serve = async () => Duplex.from({ readable: Readable.from(chunks), writable: new PassThrough() });
+  const serve = async () => toDuplex({ readable: Readable.from(chunks), writable: new PassThrough() });
   openWire(nodeSocket, { isInitiator: true, serve, toConnectionError });
   const replica = openWire(replicaSocket, { isInitiator: false, serve, toConnectionError });
   const received = await buffer((await replica.request({ name: 'read', input: {} }, { signal })) as Duplex);

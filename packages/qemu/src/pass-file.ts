@@ -49,7 +49,7 @@ const sendWithHandle = async (monitorPath: string, command: object, getHandle: (
   const text = formatCommand(command);
   const channel = new Pipe(pipeTypes.IPC);
   // The connection is never read, so QEMU cannot send descriptors to the agent.
-  const socket = new Socket({ handle: channel, manualStart: true } as SocketConstructorOpts).pause();
+  const socket = new Socket({ handle: channel, manualStart: true } as unknown as SocketConstructorOpts).pause();
   try {
     await connectSocket(monitorPath, socket);
     const status = await new Promise<number>((oncomplete) => {

@@ -122,7 +122,7 @@ const pollMonitor = async (
   isRunning: () => Promise<boolean>,
   signal: AbortSignal,
 ): Promise<Qmp | null> => {
-  for (const since = performance.now(); ; ) {
+  for (const since = performance.now(); ;) {
     signal.throwIfAborted();
     const qmp = await find();
     if (qmp !== null) return qmp;

@@ -127,7 +127,7 @@ const writeStream = async (
     filled = 0;
   };
   for await (const chunk of socket as AsyncIterable<Buffer>)
-    for (let done = 0; done < chunk.length; ) {
+    for (let done = 0; done < chunk.length;) {
       const copied = chunk.copy(buffer, filled, done);
       done += copied;
       filled += copied;

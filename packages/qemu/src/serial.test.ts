@@ -49,7 +49,7 @@ describe('a serial console', () => {
     }
     expect(fastViewer().replaceAll(/[^x]/g, '')).toHaveLength(3_000_000);
     expect(stalledViewer.readableLength).toBeLessThan(300_000);
-    expect(String(stalledViewer.read())).toContain('some output was skipped');
+    expect(String(stalledViewer.read(stalledViewer.readableLength))).toContain('some output was skipped');
     expect(readdirSync(dir).reduce((bytes, name) => bytes + statSync(join(dir, name)).size, 0)).toBeLessThanOrEqual(
       2 * LOG_BYTES,
     );

@@ -6,7 +6,7 @@ import { createFairQueue } from '@quorate/kit/fair-queue';
 import { shareNextRun } from '@quorate/kit/mutex';
 import { type BlobIndex, type BlobLocation, listIndexFiles, loadIndex } from './blob-index';
 import { decodeBlob } from './blob-store';
-import { decompress, hasBuiltInZstd } from './compression';
+import { decompress } from './compression';
 import { computeId, decryptWithoutMac } from './crypto';
 import { CHUNK_BYTES } from './disk-chunks';
 import { corruptPacksError } from './pack-index';
@@ -133,8 +133,6 @@ export const decodeChunk = async (
   entry: BlobLocation,
   stored: Buffer,
 ): Promise<Buffer | null> => {
-  // The fallback for zstd does not limit its memory, so it gets only authenticated input.
-  if (!hasBuiltInZstd()) return decodeBlob(repository, entry, stored);
   const plaintext = decryptWithoutMac(repository.key, stored);
   if (plaintext === null) return null;
   const content = entry.uncompressed_length ? await decompress(plaintext, CHUNK_BYTES).catch(() => null) : plaintext;

@@ -3,9 +3,8 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import zlib from 'node:zlib';
 import { readEnvironment } from '@quorate/kit/environment';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { type Backend, listIds, toRelativePath } from './backend';
 import { checkRepository, copySnapshot, pruneRepository } from './commands';
 import { computeId } from './crypto';
@@ -143,7 +142,7 @@ describe.skipIf(installedRestic === null).each(programs)(
       expect(computeId(restored)).toBe(computeId(data));
     });
 
-    it('shares a compressed repository with a Node.js version that has no zstd', extended, async () => {
+    it('continues a snapshot that restic has copied and compressed', extended, async () => {
       const location = await createTestLocation();
       await stock(location, 'init');
       const repository = await openRepository(location);
@@ -154,16 +153,10 @@ describe.skipIf(installedRestic === null).each(programs)(
       expect(copy.treeId).toBe(treeId);
       expect(await copySnapshot(program, { from: source, to: repository, snapshotId })).toEqual(copy);
 
-      for (const name of ['createZstdCompress', 'zstdDecompress']) {
-        const original: unknown = Reflect.get(zlib, name);
-        Object.defineProperty(zlib, name, { value: undefined });
-        onTestFinished(() => void Object.defineProperty(zlib, name, { value: original }));
-      }
       disk.fill(1, 0, CHUNK);
       const parent = { snapshotId: copy.id, changed: [{ offset: 0, length: CHUNK }] };
       const second = await backUp(repository, disk, { parent });
       expect(second.readBytes).toBe(CHUNK);
-      expect(second.addedBytes).toBeGreaterThan(CHUNK);
       expect(await checkRepository(program, repository, { readData: true })).toMatchObject({ isIntact: true });
       expect(await hashDump(location, second)).toBe(computeId(disk));
       expect(computeId(await readDisk(repository, second, disk.length))).toBe(computeId(disk));

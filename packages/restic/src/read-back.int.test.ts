@@ -3,14 +3,13 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { toRelativePath } from './backend';
-import { hasBuiltInZstd } from './compression';
 import { openSnapshotReader } from './snapshot-reader';
 import { forgetSnapshots, type SnapshotReference } from './snapshots';
 import { backUp, createTestRepository, MIB } from './testing/test-repository';
 
 const CHUNK = MIB / 4;
-/** Nine random chunks. Without zstd, the two blobs of zeros take three more. */
-const STORED_CHUNKS = hasBuiltInZstd() ? 9 : 12;
+/** The random chunks. Compressed zeros take almost no space. */
+const STORED_CHUNKS = 9;
 
 it('reads back everything that the verified snapshot lacks, whichever backup stored it', async () => {
   const repository = await createTestRepository();

@@ -115,7 +115,7 @@ const verifyBlobs = async (reading: Reading, batch: readonly Blob[]): Promise<vo
 const readCopies = async (reading: Reading, batch: readonly Blob[]): Promise<Blob[]> => {
   const { blobs, isIntact } = reading;
   const lost: Blob[] = [];
-  for (let pending = batch; pending.length > 0; ) {
+  for (let pending = batch; pending.length > 0;) {
     const packs = new Map<string, BlobLocation[]>();
     for (const blob of pending) {
       const copy = blobs.locate(blob.id, blob.type).find(({ pack }) => isIntact.get(pack) !== false);

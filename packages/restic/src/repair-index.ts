@@ -120,7 +120,7 @@ const parseHeader = async ({ key }: Repository, pack: Buffer): Promise<IndexEntr
   if (header === null) return null;
   const blobs: IndexEntry[] = [];
   let offset = 0;
-  for (let at = 0; at < header.length; ) {
+  for (let at = 0; at < header.length;) {
     // Bit 0 of the first byte marks a tree, and bit 1 a compressed blob.
     const flags = header.readUInt8(at);
     const isCompressed = flags >= 2;

@@ -31,7 +31,7 @@ export const readCpuSeconds = (): number => {
 
 /** Writes a line to the real standard output. */
 export const printLine = (line: string): void => {
-  for (let rest = Buffer.from(`${line}\n`); rest.length > 0; )
+  for (let rest = Buffer.from(`${line}\n`); rest.length > 0;)
     try {
       rest = rest.subarray(realWrite(1, rest));
     } catch (error) {

@@ -55,6 +55,7 @@ const processFunctions = {
   getuid: () => 0,
   getgid: () => 0,
   cpuUsage: () => ({ user: 0, system: 0 }),
+  threadCpuUsage: () => ({ user: 0, system: 0 }),
   memoryUsage: Object.assign(() => MEMORY_USAGE, { rss: () => MEMORY_USAGE.rss }),
   arch: 'x64',
   platform: 'linux',

@@ -33,7 +33,7 @@ const createWriter = (write: Write): Writer => {
     filled = 0;
   };
   const append = async (data: Uint8Array): Promise<void> => {
-    for (let rest = data; rest.length > 0; ) {
+    for (let rest = data; rest.length > 0;) {
       const piece = rest.subarray(0, BUFFER_BYTES - filled);
       buffer.set(piece, filled);
       filled += piece.length;
@@ -86,7 +86,7 @@ export const writeTemporaryFile = async (
   const writer = createWriter(async (data, offset) => {
     charge(countAllocatedBytes(data, offset));
     await checkSpace(data, offset);
-    for (let done = 0; done < data.length; )
+    for (let done = 0; done < data.length;)
       done += (await file.write(data, done, data.length - done, offset + done)).bytesWritten;
   });
   try {

@@ -102,7 +102,7 @@ export const withSpaceWatch = async <T>(
   const finished = new AbortController();
   const watch = async (): Promise<void> => {
     const { min, max } = WATCH_INTERVAL_MS;
-    for (let delayMs = min; ; ) {
+    for (let delayMs = min; ;) {
       await setTimeout(delayMs, undefined, { signal: finished.signal });
       const headroomBytes = await readHeadroomBytes().catch(() => Number.POSITIVE_INFINITY);
       if (headroomBytes < 0) return full.abort(createError());

@@ -64,7 +64,7 @@ export const writeSparseFile = async (
       claimedBytes = CLAIM_BYTES;
     }
     claimedBytes -= end - start;
-    for (let done = start; done < end; )
+    for (let done = start; done < end;)
       done += (await file.write(buffer, done, end - done, position + done)).bytesWritten;
   };
   const flush = async (): Promise<void> => {
@@ -80,7 +80,7 @@ export const writeSparseFile = async (
   };
   try {
     for await (const chunk of content)
-      for (let offset = 0; offset < chunk.length; ) {
+      for (let offset = 0; offset < chunk.length;) {
         const piece = chunk.subarray(offset, offset + BUFFER_BYTES - filled);
         buffer.set(piece, filled);
         offset += piece.length;

@@ -5,13 +5,14 @@
 
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
-import { addAbortSignal, Duplex, PassThrough, pipeline } from 'node:stream';
+import { addAbortSignal, type Duplex, PassThrough, pipeline } from 'node:stream';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { toTransferProgress } from '@quorate/core/nodes/transfer-progress';
 import { volumeCalls, volumeStreams } from '@quorate/core/storage/pool-calls';
 import { formatBytes } from '@quorate/core/text/format';
 import type { PoolLocation, Volume } from '@quorate/core/vms/vm';
 import { markDisposable, readBlocks } from '@quorate/kit/blocks';
+import { toDuplex } from '@quorate/kit/duplex';
 import { chmod, type FileHandle, open } from '@quorate/kit/isolated-fs';
 import { findStandaloneQcow2Problem, validateDiskHeader } from '@quorate/qemu/disk-header';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
@@ -38,7 +39,7 @@ const DIGEST_BYTES = 32;
 export const createDuplex = () => {
   const input = new PassThrough();
   const output = new PassThrough();
-  return { input, output, stream: Duplex.from({ writable: input, readable: output }).on('error', () => undefined) };
+  return { input, output, stream: toDuplex({ writable: input, readable: output }).on('error', () => undefined) };
 };
 
 /**
@@ -173,7 +174,7 @@ const receiveInto = async (
     const data = chunk.subarray(0, sizeBytes - offset);
     hash.update(data);
     const isZero = data[0] === 0 && data.subarray(1).equals(data.subarray(0, -1));
-    for (let done = 0; !isZero && done < data.length; )
+    for (let done = 0; !isZero && done < data.length;)
       done += (await file.write(data, done, data.length - done, offset + done)).bytesWritten;
     offset += data.length;
     digest = Buffer.concat([digest, chunk.subarray(data.length)]);

@@ -4,11 +4,12 @@
  */
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Duplex, PassThrough } from 'node:stream';
+import { type Duplex, PassThrough } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type TransferState, toTransferProgress } from '@quorate/core/nodes/transfer-progress';
 import { migrationCalls, migrationStreams } from '@quorate/core/vms/migration-calls';
+import { toDuplex } from '@quorate/kit/duplex';
 import { joinStreams } from '@quorate/kit/wire-stream';
 import { FILES } from '@quorate/qemu/arguments';
 import {
@@ -190,8 +191,8 @@ const destroyOnAbort = (signal: AbortSignal, stream: Duplex): Duplex => {
 const listenForQemu = async (path: string): Promise<Duplex> => {
   const fromQemu = new PassThrough();
   const toQemu = new PassThrough();
-  const replicaSide = Duplex.from({ writable: toQemu, readable: fromQemu });
-  const qemuSide = Duplex.from({ writable: fromQemu, readable: toQemu });
+  const replicaSide = toDuplex({ writable: toQemu, readable: fromQemu });
+  const qemuSide = toDuplex({ writable: fromQemu, readable: toQemu });
   for (const stream of [fromQemu, toQemu, replicaSide, qemuSide]) stream.on('error', () => undefined);
   const close = await listenSocket(path, (socket) => {
     close();

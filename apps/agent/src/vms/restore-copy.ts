@@ -181,7 +181,7 @@ const serveAndCopy = async ({ vm, spec, turns, signal: callSignal }: Copy, serve
   restore.servedId = spec.restore?.id ?? null;
   try {
     if (!restore.getReport(spec)?.detail) restore.update(spec, { state: 'copying' });
-    for (let isComplete = false; !isComplete; )
+    for (let isComplete = false; !isComplete;)
       isComplete = await copyNextDisk({ vm, spec, turns, signal }).catch(async (error: unknown) => {
         turns.release(spec.id);
         signal.throwIfAborted();

@@ -147,7 +147,7 @@ const followLog = async (
   print: (after: string) => Promise<string>,
 ): Promise<void> => {
   const { signal } = session;
-  for (let cursor = firstCursor, isDisconnected = false; ; ) {
+  for (let cursor = firstCursor, isDisconnected = false; ;) {
     await sleep(LOG_POLL_INTERVAL_MS, undefined, { signal }).catch(() => undefined);
     if (signal.aborted) return;
     try {

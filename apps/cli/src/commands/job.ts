@@ -210,7 +210,7 @@ const jobLogCommand: CommandFactory = (run) =>
     );
 
 async function* readLogPages({ client, id, after }: LogRequest): AsyncGenerator<Pick<JobLog, 'lines' | 'dropped'>> {
-  for (let next: number | null = after; next !== null; ) {
+  for (let next: number | null = after; next !== null;) {
     const from: number = next;
     const page: JobLog = await client.request(JobLogSchema, (api, callOptions) =>
       api.jobs.log.query({ id, after: from }, callOptions),

@@ -152,7 +152,7 @@ const followJoin = async (
   const deadline = performance.now() + JOIN_TIMEOUT_MS;
   let lastResponseAt = performance.now();
   let lastLine = '';
-  for (let state = initial; ; ) {
+  for (let state = initial; ;) {
     const line = formatAdoptState(state, role);
     if (line !== lastLine && !isJson) terminal.out(`${line}\n`);
     lastLine = line;

@@ -44,7 +44,7 @@ export const restoreChangesCommand: CommandFactory = (run) =>
       run(async (session, { backup: name, undo, kind }: ChangesOptions) => {
         const client = await session.connect();
         const changes: RestoreChange[] = [];
-        for (let cursor: string | null | undefined; cursor !== null; ) {
+        for (let cursor: string | null | undefined; cursor !== null;) {
           const page = await fetchPage(client, { name, undo, kind, limit: PAGE_SIZE, cursor });
           changes.push(...page.changes);
           cursor = page.nextCursor;

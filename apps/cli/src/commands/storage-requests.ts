@@ -93,7 +93,7 @@ export const waitForRemoval = async (
   const display = createProgressDisplay(session.terminal);
   try {
     let wasKept = false;
-    for (let status = first; ; ) {
+    for (let status = first; ;) {
       const remaining = listDisks(status).filter(({ osd, id }) =>
         disks.some((disk) => disk.osd === osd && disk.id === id),
       );

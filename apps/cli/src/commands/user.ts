@@ -23,7 +23,7 @@ const PAGE_SIZE = 200;
  * @throws AppError `NOT_FOUND` if no user matches.
  */
 const findUser = async (client: QuorateClient, idOrName: string): Promise<User> => {
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const page: z.output<typeof ListUsersOutputSchema> = await client.request(
       ListUsersOutputSchema,
       (api, callOptions) => api.access.users.list.query({ limit: PAGE_SIZE, cursor }, callOptions),

@@ -47,7 +47,7 @@ export const selectVms = async (session: Session, { names, selector }: Selection
   if (selector === undefined) return [...new Set(names)];
   const client = await session.connect();
   const matches: string[] = [];
-  for (let cursor: string | null | undefined; cursor !== null; ) {
+  for (let cursor: string | null | undefined; cursor !== null;) {
     const input = { selector, cursor, limit: MAX_PAGE_SIZE };
     const page = await client.request(ListVmsOutputSchema, (api, call) => api.vms.list.query(input, call));
     matches.push(...page.items.map(({ metadata }) => metadata.fullName));

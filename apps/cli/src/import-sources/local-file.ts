@@ -111,7 +111,7 @@ const inspect = async (name: string) => {
 /** Finds the size of a block device by bisection, because Node.js can neither seek nor query the device. */
 const findEnd = async (device: FileHandle): Promise<number> => {
   let low = 0;
-  for (let high = MAX_PART_BYTES; low < high; ) {
+  for (let high = MAX_PART_BYTES; low < high;) {
     const middle = Math.floor((low + high) / 2);
     if ((await device.read(Buffer.alloc(1), 0, 1, middle)).bytesRead === 1) low = middle + 1;
     else high = middle;

@@ -34,7 +34,7 @@ const useSlowWork = () => {
   const used = { elapsedMs: Math.ceil(performance.now()), cpuMs: 0 };
   const spies = [
     vi.spyOn(performance, 'now').mockImplementation(() => used.elapsedMs),
-    vi.spyOn(process, 'cpuUsage').mockImplementation(() => ({ user: used.cpuMs * 1_000, system: 0 })),
+    vi.spyOn(process, 'threadCpuUsage').mockImplementation(() => ({ user: used.cpuMs * 1_000, system: 0 })),
   ];
   onTestFinished(() => {
     for (const spy of spies) spy.mockRestore();
@@ -232,8 +232,8 @@ describe('the meter', () => {
       await nextTurn();
       const startMs = performance.now();
       for (
-        const start = process.cpuUsage();
-        process.cpuUsage(start).user < 20_000 || performance.now() < startMs + 20;
+        const start = process.threadCpuUsage();
+        process.threadCpuUsage(start).user < 20_000 || performance.now() < startMs + 20;
       );
     });
     expect(usedMs).toBeGreaterThanOrEqual(20);

@@ -5,7 +5,7 @@
 import http from 'node:http';
 import path from 'node:path';
 import { DEPTH_MAX, isTooDeep } from '@quorate/core/api/depth';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import * as z from 'zod';
 import { readYaml } from '../config/yaml-source';
@@ -110,7 +110,7 @@ describe('JSON nesting limit', () => {
     'rejects exactly the input that is too deep in %s',
     async (_name, [wrapperLevels, sendJson]) => {
       await fc.assert(
-        fc.asyncProperty(nestedJson, async ({ text, levels }) => {
+        fc.property(nestedJson, async ({ text, levels }) => {
           const response = await sendJson(text);
           expect(response.text.includes('INPUT_TOO_DEEP')).toBe(wrapperLevels + levels > DEPTH_MAX);
           expect(response.text).not.toContain('call stack');
@@ -120,7 +120,7 @@ describe('JSON nesting limit', () => {
     },
   );
 
-  it('rejects records and configuration that are too deep, and hides such records when browsing a backup', () => {
+  it('rejects records and configuration that are too deep, and hides such records when browsing a backup', async () => {
     const codec = createCodec(z.object({ v: z.literal(1), any: z.json() }));
     const kv = (key: string, text: string) => ({
       key,
@@ -129,7 +129,7 @@ describe('JSON nesting limit', () => {
       modRevision: 1n,
       lease: 0n,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(nestedJson, ({ text, levels }) => {
         const isDeep = levels + 1 > DEPTH_MAX;
         expect(isTooDeep({ any: JSON.parse(text) })).toBe(isDeep);

@@ -70,7 +70,7 @@ export const addUpgradeRoutes = (fastify: FastifyInstance, handlers: UpgradeHand
   });
   fastify.get(NODE_LINK_PATH, { config: { accessRule: 'node' } }, async (request, reply) => {
     // Rejected nodes would all repeat their TLS handshakes just when their HA leases must be renewed.
-    for (const untilMs = performance.now() + STARTUP_WAIT.maxMs; ; ) {
+    for (const untilMs = performance.now() + STARTUP_WAIT.maxMs; ;) {
       try {
         const acceptLink = handlers.link(request);
         return acceptLink(switchProtocol(NODE_LINK_PROTOCOL, reply));

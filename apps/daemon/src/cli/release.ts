@@ -3,7 +3,7 @@
  * after an upgrade has deleted the files. It therefore opens all of them when it starts, and reads only the open files.
  */
 import { fstatSync, openSync, readSync } from 'node:fs';
-import nodeModule from 'node:module';
+import { type LoadHookSync, type ResolveHookSync, registerHooks } from 'node:module';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ProgramName } from '../main/run-options';
@@ -15,8 +15,6 @@ export type Manifest = {
 };
 /** `descriptors` has the file descriptors by file URL. */
 type OpenRelease = { readonly entries: Manifest['entries']; readonly descriptors: ReadonlyMap<string, number> };
-type Hook = (input: string, context: HookContext, next: (input: string, context: HookContext) => unknown) => unknown;
-type HookContext = { readonly parentURL?: string };
 
 /** The directory that contains `quorated.mjs`. All other modules are bundled into its subdirectory `lib`. */
 export const RELEASE_DIR = dirname(import.meta.dirname);
@@ -30,10 +28,7 @@ const toUrl = (file: string): string => pathToFileURL(join(RELEASE_DIR, file)).h
 /** Opens the files, and makes Node.js load modules from them. Only the executable calls this function. */
 export const openRelease = ({ entries, files }: Manifest): void => {
   release = { entries, descriptors: new Map(files.map(toUrl).map((url) => [url, openSync(new URL(url), 'r')])) };
-  const registerHooks: unknown = Reflect.get(nodeModule, 'registerHooks');
-  if (typeof registerHooks === 'function') registerHooks({ resolve, load });
-  // Before Node.js 22.15, hooks run only in a thread of their own.
-  else nodeModule.register(toUrl(entries.release), { data: release });
+  registerHooks({ resolve, load });
 };
 
 /** Returns the text of a program that runs in a thread or a helper process. */
@@ -50,19 +45,14 @@ const readOpenFile = (url: string): string | null => {
   return content.toString('utf8', 0, readSync(descriptor, content, { position: 0 }));
 };
 
-/** Node.js calls this hook when it starts the thread for hooks. */
-export const initialize = (data: OpenRelease): void => {
-  release = data;
-};
-
 /** The module hook that resolves the files of the release. Node.js itself would reject a file that was deleted. */
-export const resolve: Hook = (specifier, context, next) => {
+const resolve: ResolveHookSync = (specifier, context, next) => {
   const url = specifier.startsWith('./') ? new URL(specifier, context.parentURL).href : specifier;
   return release?.descriptors.has(url) ? { url, format: 'module', shortCircuit: true } : next(specifier, context);
 };
 
 /** The module hook that loads the files of the release. */
-export const load: Hook = (url, context, next) => {
+const load: LoadHookSync = (url, context, next) => {
   const source = readOpenFile(url);
   return source === null ? next(url, context) : { source, format: 'module', shortCircuit: true };
 };

@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { isWaitingStep, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/startup-steps';
 import { type AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
-import { findExecve, inspectRunningRelease, type RunningRelease } from '@quorate/host/running-release';
+import { inspectRunningRelease, type RunningRelease } from '@quorate/host/running-release';
 import { AGENT_UNIT, notifyUnit, RESTART_EXIT_STATUS } from '@quorate/host/systemd';
 import { removeFile } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
@@ -272,7 +272,7 @@ const replaceProcess = ({ restarts, executable }: Pick<RunningRelease, 'restarts
     const env = Object.fromEntries(
       Object.entries(readEnvironment()).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])),
     );
-    findExecve()?.(
+    process.execve?.(
       process.execPath,
       [process.execPath, ...process.execArgv, executable, ...process.argv.slice(2)],
       env,

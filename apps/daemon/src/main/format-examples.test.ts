@@ -19,7 +19,6 @@ import { loadConfig } from '../config/load-config';
 import { credentialsCodec } from '../modules/access/definitions/user';
 import { createPasswordHasher } from '../modules/access/users/password-hash';
 import { decryptTarget } from '../modules/cluster/alerts/channels';
-import { hasSqlite } from '../modules/cluster/history/sqlite';
 import { createHistoryStore } from '../modules/cluster/history/store';
 import { entryCodec, sha256Hex } from '../platform/audit/records';
 import { keys } from '../platform/store/keys';
@@ -99,7 +98,7 @@ describe.each(listFormats())('the examples of $name', ({ dir }) => {
     });
   });
 
-  it.skipIf(!hasSqlite())('has a metrics history with the same values', () => {
+  it('has a metrics history with the same values', () => {
     // Opening the file changes it.
     const directory = mkdtempSync(join(tmpdir(), 'quorate-history-'));
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }));

@@ -30,7 +30,7 @@ export const startRepositoryThread = async (
   const workerData: RepositoryThreadData = { settings, port };
   const worker = new Worker(program, { eval: true, workerData, transferList: [port], env });
   const stream = createPortStream(port1).on('error', () => undefined);
-  worker.on('error', (error) => stream.destroy(error));
+  worker.on('error', (error: Error) => stream.destroy(error));
   stream.once('close', () => setTimeout(() => void worker.terminate(), GRACE_MS).unref());
   // On a busy host, loading the program can take longer than the wire waits for a peer.
   await once(worker, 'message');

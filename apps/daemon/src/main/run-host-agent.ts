@@ -120,7 +120,7 @@ const runOnce = async (options: HostAgentOptions, config: Config, { replica, nod
     void wakeOnChange(dir, alarm.ring, signal);
     // The file may have changed while the agent was starting.
     alarm.ring();
-    for (let dialedUrl = ''; ; ) {
+    for (let dialedUrl = ''; ;) {
       if (file?.member && file.member.url !== dialedUrl) {
         dialedUrl = file.member.url;
         dial([dialedUrl, ...(await readMemberCache(dataDir)).flatMap(({ replicaUrl }) => replicaUrl ?? [])]);

@@ -47,7 +47,7 @@ const expectMatches = async (search: Search, counts: Readonly<Record<string, num
   expect(await search('nowhere', undefined)).toEqual({ names: [], nextCursor: expect.any(String) });
   for (const [text, count] of Object.entries(counts)) {
     const names: string[] = [];
-    for (let cursor: string | null | undefined; cursor !== null; ) {
+    for (let cursor: string | null | undefined; cursor !== null;) {
       const page = await search(text, cursor);
       names.push(...page.names);
       cursor = page.nextCursor;

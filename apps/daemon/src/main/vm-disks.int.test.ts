@@ -126,7 +126,7 @@ describe.skipIf(installedQemu === null)('VMs with several disks', { timeout: 120
     await expect(mutate('vms.deleteDisk', { ...WEB, disk: 1 })).rejects.toThrow('requires confirmation');
     expect((await runJob('vms.deleteDisk', { ...WEB, disk: 1, confirm: 'web' })).error?.code).toBe('IN_USE');
     await expectJobSucceeds('vms.reset', WEB);
-    await expect.poll(listStates, POLL_OPTIONS).toEqual(['0 attached', '1 unused', '2 attached']);
+    await expect.poll(() => listStates(), POLL_OPTIONS).toEqual(['0 attached', '1 unused', '2 attached']);
     await expectPattern(1);
   });
 

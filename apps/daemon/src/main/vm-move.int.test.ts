@@ -150,7 +150,7 @@ describe.runIf(installedQemu)('the identity of a VM', { timeout: 120_000 }, () =
     ]);
 
     const paged: string[] = [];
-    for (let cursor: string | null | undefined; cursor !== null; ) {
+    for (let cursor: string | null | undefined; cursor !== null;) {
       const page = await query(VmActivitySchema, 'vms.activity', { name, limit: 2, cursor });
       paged.push(...page.items.map(({ id }) => id));
       cursor = page.nextCursor;

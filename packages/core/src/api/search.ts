@@ -63,7 +63,7 @@ export const createSearchIndex = <Row>(
     const { allText, ends } = cache;
     const matches = createSearchMatcher(search);
     const found: Row[] = [];
-    for (let offset = allText.indexOf(longest); offset !== -1; ) {
+    for (let offset = allText.indexOf(longest); offset !== -1;) {
       const index = partitionPoint(ends, (end) => end > offset);
       if (matches(allText.slice(ends[index - 1] ?? 0, ends[index]))) found.push(rows[index] as Row);
       offset = allText.indexOf(longest, ends[index]);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { classifyOutcome, createAdaptiveWindow, type Outcome, WINDOW_FLOOR, WINDOW_START } from './adaptive-window';
 
@@ -52,8 +52,8 @@ describe('createAdaptiveWindow', () => {
     expect(healthy.size()).toBe(before);
   });
 
-  it('stays between the floor and the maximum, and changes by at most one step per outcome', () => {
-    fc.assert(
+  it('stays between the floor and the maximum, and changes by at most one step per outcome', async () => {
+    await fc.assert(
       fc.property(outcomes, fc.integer({ min: 1, max: 1_000 }), (steps, max) => {
         const window = createWindow(max);
         let nowMs = 0;

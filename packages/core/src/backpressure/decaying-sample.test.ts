@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createDecayingSample } from './decaying-sample';
 
@@ -17,8 +17,8 @@ describe('createDecayingSample', () => {
     expect(createSample().mean()).toBeNull();
   });
 
-  it('never exceeds its capacity, and keeps the mean within the range of the added values', () => {
-    fc.assert(
+  it('never exceeds its capacity, and keeps the mean within the range of the added values', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.double({ min: 0, max: 1, noNaN: true }), fc.integer({ min: 0, max: 5_000 })), {
           minLength: 1,

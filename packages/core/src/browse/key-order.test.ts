@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   compareKeys,
@@ -15,16 +15,16 @@ const bytes = (text: string) => Buffer.from(text);
 const text = fc.string({ unit: 'grapheme', maxLength: 8 });
 
 describe('key order', () => {
-  it('matches the order of the UTF-8 bytes', () => {
-    fc.assert(
+  it('matches the order of the UTF-8 bytes', async () => {
+    await fc.assert(
       fc.property(text, text, (a, b) => Math.sign(compareKeys(a, b)) === Math.sign(Buffer.compare(bytes(a), bytes(b)))),
     );
     // A comparison of UTF-16 code units would sort the surrogate pair first.
     expect(compareKeys('\u{1f600}', '\uffee')).toBeGreaterThan(0);
   });
 
-  it('sorts all keys with a prefix before the end of the prefix range', () => {
-    fc.assert(
+  it('sorts all keys with a prefix before the end of the prefix range', async () => {
+    await fc.assert(
       fc.property(text, text, (prefix, tail) => {
         const bound = prefixRangeEnd(prefix);
         return bound === null || (compareKeys(prefix + tail, bound) < 0 && compareKeys(keyAfter(prefix), bound) < 0);
@@ -62,8 +62,8 @@ const scan = (allKeys: readonly string[], limit: number, startKey = '') => {
 };
 
 describe('paged scans with strides', () => {
-  it('return every key once and in order', () => {
-    fc.assert(
+  it('return every key once and in order', async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(text, { maxLength: 60 }), fc.integer({ min: 1, max: 5 }), (keys, limit) => {
         const sorted = keys.toSorted(compareKeys);
         expect(scan(sorted, limit).seen).toEqual(sorted);
@@ -71,8 +71,8 @@ describe('paged scans with strides', () => {
     );
   });
 
-  it('return all remaining keys when resumed at any key', () => {
-    fc.assert(
+  it('return all remaining keys when resumed at any key', async () => {
+    await fc.assert(
       fc.property(
         fc.uniqueArray(text, { maxLength: 60 }),
         fc.integer({ min: 1, max: 5 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { mergeSorted, type Pair } from './merge';
 
@@ -32,7 +32,7 @@ const size = fc.integer({ min: 1, max: 7 });
 describe('mergeSorted', () => {
   it('pairs items by key for any page sizes', async () => {
     await fc.assert(
-      fc.asyncProperty(sorted, sorted, size, size, async (left, right, leftSize, rightSize) => {
+      fc.property(sorted, sorted, size, size, async (left, right, leftSize, rightSize) => {
         const pairs = await collect(mergeSorted(generatePages(left, leftSize, 1), generatePages(right, rightSize, 2)));
         const expectedKeys = [...new Set([...left, ...right])].toSorted((a, b) => a - b);
         expect(pairs.map(({ key }) => Number(key))).toEqual(expectedKeys);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   type MembershipPolicy,
@@ -328,8 +328,8 @@ describe('planMembership', () => {
     ),
   });
 
-  it('either chooses or rejects, with a reason, every possible change', () => {
-    fc.assert(
+  it('either chooses or rejects, with a reason, every possible change', async () => {
+    await fc.assert(
       fc.property(arbitraryView, (state) => {
         const plan = planMembership(state, policy);
         const chosen = plan.change === null ? 0 : 1;
@@ -339,8 +339,8 @@ describe('planMembership', () => {
     );
   });
 
-  it('never promotes a learner that is over the lag limit or unreachable, or while there is no leader', () => {
-    fc.assert(
+  it('never promotes a learner that is over the lag limit or unreachable, or while there is no leader', async () => {
+    await fc.assert(
       fc.property(arbitraryView, (state) => {
         const { change } = planMembership(state, policy);
         if (change?.kind !== 'promote') return;
@@ -357,8 +357,8 @@ describe('planMembership', () => {
     );
   });
 
-  it('plans the same promotion for any order of the learners', () => {
-    fc.assert(
+  it('plans the same promotion for any order of the learners', async () => {
+    await fc.assert(
       fc.property(arbitraryView, (state) => {
         const reversed = planMembership({ ...state, learners: [...state.learners].reverse() }, policy).change;
         const original = planMembership(state, policy).change;

@@ -10,8 +10,6 @@ export const ProgramsSchema = z.object({
     installed: VersionSchema,
     /** True if the installed build differs from the running one, even with the same version. */
     isNew: z.boolean(),
-    /** Who starts a new build: the process (`exec`), systemd (`supervisor`) or an administrator (`manual`). */
-    restarts: z.enum(['exec', 'supervisor', 'manual']),
   }),
   /** `file` is the path of the installed executable. */
   etcd: z.object({ running: VersionSchema, installed: VersionSchema, file: z.string() }),

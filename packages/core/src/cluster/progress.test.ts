@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   addSample,
@@ -23,8 +23,8 @@ describe('percentApplied', () => {
     expect(percentApplied(applied, leader)).toBe(percent);
   });
 
-  it('stays between 0 and 100, and is 100 only when the learner has caught up', () => {
-    fc.assert(
+  it('stays between 0 and 100, and is 100 only when the learner has caught up', async () => {
+    await fc.assert(
       fc.property(
         fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),
         fc.bigInt({ min: 1n, max: 2n ** 64n - 1n }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { previewPromotion, previewRemoval } from './preview-change';
 import { type QuorumMember, reportQuorum } from './quorum';
@@ -55,8 +55,8 @@ describe('reportQuorum', () => {
     expect(reportQuorum(cluster(layout)).summary).toBe(summary);
   });
 
-  it('requires a majority and tolerates the failure of the rest, for any number of voters', () => {
-    fc.assert(
+  it('requires a majority and tolerates the failure of the rest, for any number of voters', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 99 }), (voters) => {
         const report = reportQuorum(cluster('V'.repeat(voters)));
         expect(report.needed * 2).toBeGreaterThan(voters);
@@ -67,16 +67,16 @@ describe('reportQuorum', () => {
     );
   });
 
-  it('ignores learners', () => {
-    fc.assert(
+  it('ignores learners', async () => {
+    await fc.assert(
       fc.property(arbitraryMembers, (members) => {
         expect(reportQuorum(members)).toEqual(reportQuorum(members.filter((member) => member.role === 'voter')));
       }),
     );
   });
 
-  it('never improves when a member fails', () => {
-    fc.assert(
+  it('never improves when a member fails', async () => {
+    await fc.assert(
       fc.property(arbitraryMembers, (members) => {
         const before = reportQuorum(members);
         for (const member of members) {
@@ -88,8 +88,8 @@ describe('reportQuorum', () => {
     );
   });
 
-  it('matches a brute-force search of all failures, for up to seven voters', () => {
-    fc.assert(
+  it('matches a brute-force search of all failures, for up to seven voters', async () => {
+    await fc.assert(
       fc.property(arbitraryVoters, (members) => {
         expect(reportQuorum(members).toleranceNow).toBe(bruteForceTolerance(members));
       }),
@@ -157,8 +157,8 @@ describe('previewRemoval', () => {
     expect(() => previewRemoval(cluster('*V'), 'ff')).toThrow(expect.objectContaining({ code: 'MEMBER_NOT_FOUND' }));
   });
 
-  it('never reports a removal as safe if it loses quorum, loses all tolerance or leaves one voter', () => {
-    fc.assert(
+  it('never reports a removal as safe if it loses quorum, loses all tolerance or leaves one voter', async () => {
+    await fc.assert(
       fc.property(arbitraryMembers, (members) => {
         for (const { id, role } of members) {
           const { before, after, verdict } = previewRemoval(members, id);
@@ -172,8 +172,8 @@ describe('previewRemoval', () => {
     );
   });
 
-  it('never reduces the current tolerance when the removed voter is down', () => {
-    fc.assert(
+  it('never reduces the current tolerance when the removed voter is down', async () => {
+    await fc.assert(
       fc.property(arbitraryMembers, (members) => {
         for (const member of members.filter(({ role, up }) => role === 'voter' && !up)) {
           const { before, after, verdict } = previewRemoval(members, member.id);

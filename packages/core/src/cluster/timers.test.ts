@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { chooseTimers, TIMER_PROFILES, type TimerRequest } from './timers';
 
@@ -69,8 +69,8 @@ describe('chooseTimers', () => {
       expect(electionMs).toBeGreaterThan(5 * heartbeatMs);
   });
 
-  it('never automatically chooses a profile that it would reject if requested', () => {
-    fc.assert(
+  it('never automatically chooses a profile that it would reject if requested', async () => {
+    await fc.assert(
       fc.property(
         fc.double({ min: 0, max: 500, noNaN: true }),
         fc.double({ min: 0, max: 500, noNaN: true }),

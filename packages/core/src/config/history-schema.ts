@@ -5,9 +5,7 @@ export const HistoryConfigSchema = z.strictObject({
   enabled: z
     .boolean()
     .default(true)
-    .describe(
-      'Keep a year of metrics of VMs, hosts and storage pools in the data directory of this replica. Requires Node.js 24.',
-    ),
+    .describe('Keep a year of metrics of VMs, hosts and storage pools in the data directory of this replica.'),
   max_bytes: z
     .number()
     .int()

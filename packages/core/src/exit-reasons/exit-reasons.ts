@@ -60,7 +60,7 @@ export const exitReasons = {
     decidedBy: 'The rolling upgrade, one replica at a time, while the other voters have quorum',
     duration: 'A few seconds',
     recovery:
-      'Automatic: the daemon exits with status 75 and systemd restarts it. Without systemd, the daemon re-executes itself (Node.js 22.15 or newer)',
+      'Automatic: the daemon exits with status 75 and systemd restarts it. Without systemd, the daemon re-executes itself',
   },
   'internal-error': {
     ends: 'process',

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { isJobFinished, isJobSettled, JOB_EVENTS, JOB_PHASES, nextJobPhase, PHASES_BY_JOB_ACTION } from './phase';
 
@@ -28,8 +28,8 @@ describe('the job state machine', () => {
     }
   });
 
-  it('lets any reachable unfinished phase be canceled', () => {
-    fc.assert(
+  it('lets any reachable unfinished phase be canceled', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.constantFrom(...JOB_EVENTS), { maxLength: 30 }), (events) => {
         const phase = events.reduce<(typeof JOB_PHASES)[number]>(
           (current, event) => nextJobPhase(current, event) ?? current,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { RetryPolicySchema, retryDelayMs } from './retry';
 
@@ -16,8 +16,8 @@ describe('retryDelayMs', () => {
     expect(retryDelayMs({ ...policy, attempts: 1 }, 1, 0.5)).toBeNull();
   });
 
-  it('keeps the jitter within 20% of the base delay', () => {
-    fc.assert(
+  it('keeps the jitter within 20% of the base delay', async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 24 }),
         fc.double({ min: 0, max: 0.999, noNaN: true }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type JoinCheck, JoinCheckSchema } from '../cluster/join-saga';
 import { isErrorCode } from '../errors/codes';
@@ -269,9 +269,9 @@ describe('join checks', () => {
     }
   });
 
-  it('never rate a longer round trip or a slower disk better', () => {
+  it('never rate a longer round trip or a slower disk better', async () => {
     const rank = { pass: 0, warn: 1, fail: 2 };
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.double({ min: 0, max: 2000, noNaN: true }),
         fc.double({ min: 0, max: 2000, noNaN: true }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { AppError } from '../errors/app-error';
 import { computeChecksum } from './checksum';
@@ -24,7 +24,7 @@ const encode = (value: unknown): string => {
 };
 
 describe('invitation', () => {
-  it('round-trips with any addresses and cluster token', () => {
+  it('round-trips with any addresses and cluster token', async () => {
     const arbitrary = fc.record(
       {
         token: fc
@@ -41,7 +41,7 @@ describe('invitation', () => {
       },
       { requiredKeys: ['token', 'urls', 'caFingerprint'] },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(arbitrary, (input) => {
         const text = formatInvitation(input);
         expect(text).toMatch(/^qri_[A-Za-z0-9_-]+$/);
@@ -55,9 +55,9 @@ describe('invitation', () => {
     expect(parseInvitation(`${formatInvitation(invitation).replace(/(.{40})/g, '$1\r\n  ')}\n`)).toEqual(invitation);
   });
 
-  it('detects any single changed character', () => {
+  it('detects any single changed character', async () => {
     const text = formatInvitation(invitation);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 4, max: text.length - 1 }),
         fc.constantFrom('a', 'Z', '0', '_'),

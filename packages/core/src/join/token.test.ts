@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { encodeBase32 } from './base32';
 import { computeChecksum, hasValidChecksum } from './checksum';
@@ -23,8 +23,8 @@ describe('encodeBase32', () => {
 });
 
 describe('checksum', () => {
-  it('detects every changed character and every swap of adjacent characters', () => {
-    fc.assert(
+  it('detects every changed character and every swap of adjacent characters', async () => {
+    await fc.assert(
       fc.property(
         fc.stringMatching(/^[a-z2-7_]{5,80}$/),
         fc.nat(),
@@ -56,8 +56,8 @@ describe('join token', () => {
     expect(text).toMatch(/^qrt_join_7777777777_a{52}[a-z2-7]{4}$/);
   });
 
-  it('round-trips, ignoring surrounding whitespace', () => {
-    fc.assert(
+  it('round-trips, ignoring surrounding whitespace', async () => {
+    await fc.assert(
       fc.property(arbitraryId, arbitrarySecret, (id, secret) => {
         const plaintext = formatJoinToken({ id, secret });
         expect(parseJoinToken(`  ${plaintext}\n`)).toEqual({ ok: true, id, plaintext });
@@ -65,8 +65,8 @@ describe('join token', () => {
     );
   });
 
-  it('differs for different secrets', () => {
-    fc.assert(
+  it('differs for different secrets', async () => {
+    await fc.assert(
       fc.property(arbitrarySecret, arbitrarySecret, (first, second) => {
         fc.pre(!Buffer.from(first).equals(Buffer.from(second)));
         expect(formatJoinToken({ id: 'a'.repeat(10), secret: first })).not.toBe(
@@ -76,8 +76,8 @@ describe('join token', () => {
     );
   });
 
-  it('is reported as mistyped if any one character is wrong', () => {
-    fc.assert(
+  it('is reported as mistyped if any one character is wrong', async () => {
+    await fc.assert(
       fc.property(
         arbitraryId,
         arbitrarySecret,

@@ -166,12 +166,13 @@ export const planNics = (input: PlanNicsInput): VmNic[] => {
       assigned.push({ network: network.name, address: ipv4ToNumber(address) });
   for (const { network, address } of matched) if (address !== null) assignAddress(network, address);
   const slots = assignSlots(matched.map(({ slot }) => slot));
-  const nics = matched.map(({ network, address, forwards, mac, options }, index) => {
+  const nics = matched.map(({ network, address, forwards, mac: givenMac, options }, index) => {
     const { range: _, ...config } = network;
     if (forwards.length > 0 && network.type !== 'overlay')
       throw new AppError('INVALID_INPUT', {
         message: `port forwarding requires an overlay network, but ${network.name} is a bridge network whose VMs are directly reachable`,
       });
+    let mac = givenMac;
     while (mac === undefined) {
       const candidate = newMac();
       if (!macs.has(candidate) && !addresses.hasMac(candidate)) mac = candidate;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CATCH_UP_MAX, COUNT_MAX, type MissedTicks, ON_TIME_MS, planTicks } from './plan-ticks';
 import { createTicks } from './ticks';
@@ -41,8 +41,8 @@ describe('planTicks', () => {
     expect(planTicks(everySecond, { doneMs: 0, nowMs: 1e12, missed: 'once' })[0]?.missed).toBe(COUNT_MAX - 1);
   });
 
-  it('handles each tick exactly once, for any polling intervals', () => {
-    fc.assert(
+  it('handles each tick exactly once, for any polling intervals', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 5 * HOUR }), { minLength: 1, maxLength: 20 }),
         fc.constantFrom('skip', 'once', 'all'),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { createTicks, nextTicks, type Timing } from './ticks';
 
@@ -166,8 +166,8 @@ describe('any schedule', () => {
 
   it('has increasing ticks, and searching backward finds the same ticks as searching forward', {
     tags: ['extended'],
-  }, () => {
-    fc.assert(
+  }, async () => {
+    await fc.assert(
       fc.property(timings, moments, fc.integer({ min: 0, max: 2 * 86_400_000 }), (timing, afterMs, lengthMs) => {
         const ticks = createTicks(timing, parseTime('2026-01-01T00:00:00Z'));
         const ahead: number[] = [];
@@ -187,8 +187,8 @@ describe('any schedule', () => {
     );
   });
 
-  it('returns the same next tick from any time before that tick', () => {
-    fc.assert(
+  it('returns the same next tick from any time before that tick', async () => {
+    await fc.assert(
       fc.property(timings, moments, fc.double({ min: 0, max: 0.999, noNaN: true }), (timing, afterMs, fraction) => {
         const ticks = createTicks(timing, 0);
         const next = ticks.next(afterMs);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DurationSchema, formatDuration, parseDurationMs } from './duration';
 
@@ -19,8 +19,8 @@ describe('durations', () => {
     expect(DurationSchema.safeParse(text).error?.issues[0]?.message).toMatch(/must be a duration such as/);
   });
 
-  it('round-trips through formatDuration, which uses the largest exact unit', () => {
-    fc.assert(
+  it('round-trips through formatDuration, which uses the largest exact unit', async () => {
+    await fc.assert(
       fc.property(fc.nat({ max: 999_999 }), fc.constantFrom('ms', 's', 'm', 'h', 'd'), (count, unit) => {
         const ms = parseDurationMs(`${count}${unit}`) ?? Number.NaN;
         expect(parseDurationMs(formatDuration(ms))).toBe(ms);

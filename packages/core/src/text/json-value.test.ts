@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import * as z from 'zod';
 import { JsonSchema } from './json-value';
 
-it('accepts the same values as z.json()', () => {
+it('accepts the same values as z.json()', async () => {
   const anything = fc.anything({
     withBigInt: true,
     withDate: true,
@@ -13,7 +13,7 @@ it('accepts the same values as z.json()', () => {
     withTypedArray: true,
   });
   const zodJson = z.json();
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(anything, fc.jsonValue()),
       (value) => JsonSchema.safeParse(value).success === zodJson.safeParse(value).success,

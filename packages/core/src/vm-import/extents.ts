@@ -44,7 +44,7 @@ export async function* decodeExtents(
   let position = range.start;
   let remainingBytes = 0;
   for await (const chunk of body)
-    for (let rest = chunk; rest.length > 0; ) {
+    for (let rest = chunk; rest.length > 0;) {
       const data = rest.subarray(0, remainingBytes || HEADER_BYTES - headerBytes);
       rest = rest.subarray(data.length);
       if (remainingBytes > 0) {

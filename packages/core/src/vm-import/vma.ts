@@ -88,7 +88,7 @@ const createInput = (chunks: AsyncIterable<Uint8Array>) => {
   };
   /** Fills `target`, and returns the part that was filled before the end of the input. */
   const fill = async (target: Uint8Array): Promise<Uint8Array> => {
-    for (let filled = 0; filled < target.length; ) {
+    for (let filled = 0; filled < target.length;) {
       const taken = await take(target.length - filled);
       if (taken.length === 0) return target.subarray(0, filled);
       target.set(taken, filled);
@@ -169,7 +169,7 @@ async function* readWrites(
     for (let extent = await input.fill(buffer); extent.length > 0; extent = await input.fill(buffer)) {
       verifyExtent(extent, uuid, md5);
       for (const { device, offset: start, length } of listRuns(toView(extent), trackersById))
-        for (let offset = start; offset < start + length; ) {
+        for (let offset = start; offset < start + length;) {
           const data = await input.take(start + length - offset);
           if (data.length === 0) throw truncated(`data of ${device.name} is missing`);
           // The last cluster of a device is padded.

@@ -105,7 +105,7 @@ export const secretFile = (path: string, ifExists: 'reject' | 'replace'): Secret
     write: async (text) => {
       if (handle === null) throw new Error('the output file was not opened before writing');
       const bytes = Buffer.from(text);
-      for (let offset = 0; offset < bytes.length; )
+      for (let offset = 0; offset < bytes.length;)
         offset += (await handle.write(bytes, offset, bytes.length - offset, offset)).bytesWritten;
       await handle.truncate(bytes.length);
       await handle.sync();

@@ -3,7 +3,7 @@
  * The protocol is specified in `doc/proto.md` of the NBD project. The server may be a compromised QEMU, so every length
  * in a reply is checked.
  */
-import { type ConnectOpts, Socket, type SocketConstructorOpts } from 'node:net';
+import { Socket, type SocketConstructorOpts } from 'node:net';
 import { AppError } from '@quorate/core/errors/app-error';
 import { createMutex } from '@quorate/kit/mutex';
 import { connectSocket } from '../sockets';
@@ -82,7 +82,7 @@ export const openNbdClient = async (
     write: async (data, offset) => void (await send({ command: COMMAND.write, offset, length: data.length, data })),
     flush: async () => void (await send({ command: COMMAND.flush, offset: 0, length: 0 })),
     async *listExtents() {
-      for (let offset = 0; offset < sizeBytes; ) {
+      for (let offset = 0; offset < sizeBytes;) {
         const span = Math.min(MAX_STATUS_SPAN_BYTES, sizeBytes - offset);
         // The payload is the ID of the context, followed by a length and flags for each extent.
         const payload = await send({ command: COMMAND.blockStatus, offset, length: span });
@@ -109,10 +109,10 @@ export const connectNbd = async (path: string) => {
     wake();
     return false;
   };
-  const options: SocketConstructorOpts & ConnectOpts = { onread: { buffer, callback } };
+  const options: SocketConstructorOpts = { onread: { buffer, callback } };
   const socket = new Socket(options).once('close', () => wake());
   const fill = async (target: Buffer): Promise<Buffer> => {
-    for (let filled = 0; filled < target.length; ) {
+    for (let filled = 0; filled < target.length;) {
       if (pending.length === 0) {
         if (socket.destroyed) throw nbdError('the NBD connection was closed');
         await new Promise<void>((resolve) => {
@@ -181,7 +181,7 @@ const toRequestError = (errorNumber: number): AppError =>
 const readReply = async ({ fill, take }: Reader, { command, offset, data }: Request): Promise<Buffer> => {
   let unfilled = command === COMMAND.read ? data : undefined;
   let status: Buffer = Buffer.alloc(0);
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     const header = await take(16);
     if (header.readUInt32BE(0) === MAGIC.simpleReply) {
       if (header.readUInt32BE(4) !== 0) throw toRequestError(header.readUInt32BE(4));

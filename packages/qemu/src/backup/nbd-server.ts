@@ -152,7 +152,7 @@ const splitString = (data: Buffer): { readonly text: string; readonly rest: Buff
 
 const listQueries = (data: Buffer): string[] => {
   const queries: string[] = [];
-  for (let rest = data.subarray(4); rest.length > 0; ) {
+  for (let rest = data.subarray(4); rest.length > 0;) {
     const query = splitString(rest);
     queries.push(query.text);
     rest = query.rest;

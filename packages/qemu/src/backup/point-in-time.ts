@@ -139,7 +139,7 @@ export const openPointInTime = async (
   return {
     sizeBytes: view.sizeBytes,
     read: async (target: Buffer, offset: number): Promise<void> => {
-      for (let done = 0; done < target.length; ) {
+      for (let done = 0; done < target.length;) {
         const part = target.subarray(done, done + CLUSTER_BYTES - ((offset + done) % CLUSTER_BYTES));
         await view.read(part, offset + done);
         done += part.length;

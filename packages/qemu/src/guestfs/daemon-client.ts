@@ -97,7 +97,7 @@ const createSocketReader = (socket: Duplex) => {
   let rest: Buffer = Buffer.alloc(0);
   return async (length: number): Promise<Buffer> => {
     const target = Buffer.allocUnsafe(length);
-    for (let filled = 0; filled < length; ) {
+    for (let filled = 0; filled < length;) {
       if (rest.length === 0) {
         const next = await chunks.next().catch((error: unknown) => {
           if (error instanceof AppError) throw error;
@@ -161,7 +161,7 @@ export const connectGuestfsd = async (socket: Duplex) => {
       withDeadline(async () => {
         await request('ls0', [directory]);
         let names = Buffer.alloc(Math.min(maxBytes, 4_096));
-        for (let length = 0; ; ) {
+        for (let length = 0; ;) {
           const chunk = await readMessage();
           if (chunk.uint32() !== 0) throw new GuestfsError('EIO', 'the directory is corrupt');
           const bytes = chunk.bytes();

@@ -76,7 +76,7 @@ export const isInRange = ({ key, end }: KeyRange, candidate: string): boolean =>
 /** Returns the index of the first item for which `isBefore` is false. */
 const bisect = <T>(items: readonly T[], isBefore: (item: T) => boolean): number => {
   let low = 0;
-  for (let high = items.length; low < high; ) {
+  for (let high = items.length; low < high;) {
     const middle = (low + high) >> 1;
     if (isBefore(items[middle] as T)) low = middle + 1;
     else high = middle;

@@ -35,7 +35,7 @@ const runWatchdog: Program = async (self) => {
     const [line = '', rest] = existsSync(path) ? readFileSync(path, 'utf8').split('\n') : [];
     return rest === undefined ? undefined : line.trim().split(' ');
   };
-  for (let claim = ['0'], isStopped = true; target.exit === null; ) {
+  for (let claim = ['0'], isStopped = true; target.exit === null;) {
     claim = readWords(file) ?? claim;
     const [rule = 'kill', heartbeat] = claim.slice(6);
     const confirmed = rule === 'arbitrated' ? readWords(`${heartbeatDir}/${heartbeat}`) : undefined;

@@ -115,7 +115,7 @@ async function* writeEntry(
   yield encodeHeader({ ...entry, name }, TYPE_FLAGS[entry.type]);
   if (entry.type !== 'directory') return;
   const all = await files.listNames(path, maxNamesBytes, signal);
-  for (let offset = 0; offset < all.text.length; ) {
+  for (let offset = 0; offset < all.text.length;) {
     const { names, end } = takeNames(all, offset, ENTRIES_PER_CALL);
     offset = end;
     for (const child of await files.describe(path, names, signal))

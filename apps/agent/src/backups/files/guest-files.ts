@@ -169,7 +169,7 @@ export const openGuestFiles = async (source: Source) => {
     /** Yields exactly this extent of a regular file, or throws. */
     read: async function* (path: GuestPath, extent: Extent, signal: AbortSignal): AsyncGenerator<Buffer> {
       const end = extent.offset + extent.length;
-      for (let { offset } = extent; offset < end; ) {
+      for (let { offset } = extent; offset < end;) {
         const count = Math.min(READ_BYTES, end - offset);
         const position = BigInt(offset);
         const bytes = await run(path, signal, async (file) =>

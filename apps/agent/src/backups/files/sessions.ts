@@ -70,7 +70,7 @@ export const createSessions = (clock: Pick<Clock, 'monotonic' | 'sleep'>) => {
     return { session, browser: session.browser };
   };
   const waitUntilIdle = async (session: Session, signal: AbortSignal): Promise<void> => {
-    for (let idleMs = 0; idleMs < IDLE_TIMEOUT_MS; ) {
+    for (let idleMs = 0; idleMs < IDLE_TIMEOUT_MS;) {
       await clock.sleep(IDLE_TIMEOUT_MS - idleMs, signal);
       idleMs = session.users > 0 ? 0 : clock.monotonic() - session.lastUsedAtMs;
     }

@@ -169,7 +169,7 @@ const unmapIpv4Address = (socket: Socket): void => {
 const createServer = (options: AppOptions, handler: http.RequestListener): http.Server => {
   const headersTimeout = options.headersTimeoutMs ?? HEADERS_TIMEOUT_MS;
   const limits = {
-    ...(options.acceptsWebSockets ? { IncomingMessage: WebSocketOnlyRequest } : {}),
+    ...(options.acceptsWebSockets ? { shouldUpgradeCallback: isWebSocketRequest } : {}),
     maxHeaderSize: HEADER_LIMIT_BYTES,
     headersTimeout,
     // The `onRequest` hook requires the Host header instead, so that it can exempt the health routes.
@@ -187,23 +187,9 @@ const createServer = (options: AppOptions, handler: http.RequestListener): http.
   return server;
 };
 
-/**
- * A request class that counts only WebSocket and CONNECT requests as upgrades. If a server has an `upgrade` listener,
- * Node.js passes every request with an Upgrade header to that listener, including the body. Node.js 20 has no option to
- * change this.
- */
-class WebSocketOnlyRequest extends http.IncomingMessage {
-  declare offersUpgrade: boolean | null;
-  get upgrade(): boolean {
-    return (
-      this.offersUpgrade === true &&
-      (this.method === 'CONNECT' || (this.method === 'GET' && this.headers.upgrade?.toLowerCase() === 'websocket'))
-    );
-  }
-  set upgrade(offers: boolean | null) {
-    this.offersUpgrade = offers;
-  }
-}
+/** By default, Node.js passes every request with an Upgrade header to the `upgrade` listener, including its body. */
+const isWebSocketRequest = ({ method, headers }: http.IncomingMessage): boolean =>
+  method === 'GET' && headers.upgrade?.toLowerCase() === 'websocket';
 
 const createTlsServer = (tls: AppTls, limits: http.ServerOptions, handler: http.RequestListener): http.Server =>
   https.createServer({ ...limits, ...toSecureContextOptions(tls), handshakeTimeout: TLS_HANDSHAKE_MS }, handler);

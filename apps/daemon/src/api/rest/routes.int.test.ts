@@ -1,6 +1,6 @@
 import http from 'node:http';
 import { ProblemSchema } from '@quorate/core/errors/problem';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it, type MockInstance, vi } from 'vitest';
 import { useRealApi } from '../../main/testing/real-api';
 
@@ -212,7 +212,7 @@ const send = async (method: string, path: string, body?: string): Promise<{ stat
 describe('REST routes with arbitrary requests', () => {
   it('force a removal only if the query is exactly force=true, and reject malformed queries', async () => {
     await fc.assert(
-      fc.asyncProperty(query, async (params) => {
+      fc.property(query, async (params) => {
         const { status, inputs } = await send('DELETE', `/v1/cluster/members/${id}?${params}`);
         const pairs = [...params];
         const [name, text] = pairs[0] ?? [];
@@ -227,7 +227,7 @@ describe('REST routes with arbitrary requests', () => {
 
   it('accept a limit only if it is a plain integer within its bounds', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.oneof(fc.integer({ min: -300, max: 300 }).map(String), fc.double().map(String), texts),
         async (text) => {
           const { status, inputs } = await send('GET', `/v1/events?limit=${encodeURIComponent(text)}`);
@@ -250,7 +250,7 @@ describe('REST routes with arbitrary requests', () => {
       fc.jsonValue(),
     );
     await fc.assert(
-      fc.asyncProperty(body, async (value) => {
+      fc.property(body, async (value) => {
         const text = JSON.stringify(value) ?? '';
         const { status, inputs } = await send('POST', '/v1/cluster/simulate', text);
         expect([200, 400, 404]).toContain(status);
@@ -271,7 +271,7 @@ describe('REST routes with arbitrary requests', () => {
       fc.array(texts).map((parts) => `/trpc/${parts.map((part) => encodeURIComponent(part)).join('.')}`),
     );
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.constantFrom('GET', 'POST', 'DELETE', 'PUT', 'PATCH', 'OPTIONS'),
         path,
         query,

@@ -224,7 +224,7 @@ const fillJobs = async (etcd: EtcdClient, total: number): Promise<void> => {
   const retry = { attempts: 1, first: 1_000, factor: 2, cap: 1_000 };
   for (let created = 0; created < total; hoursAgo -= 1) {
     const writes: Promise<unknown>[] = [];
-    for (const hourEnd = created + Math.ceil((total - created) / hoursAgo); created < hourEnd; ) {
+    for (const hourEnd = created + Math.ceil((total - created) / hoursAgo); created < hourEnd;) {
       const orders = Array.from({ length: Math.min(100, hourEnd - created) }, (_, index) => created + index);
       const records = orders.map((order) => ({
         ...common,

@@ -18,9 +18,11 @@ const RETIRED_VM_FIELDS = [
   ...['provisional', 'validUpToFence'],
 ];
 
+const DNS_LABEL = '[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?';
+
 /**
  * The reports of `findBreaks` that do not break anything, such as a wider pattern. Give each entry a comment that says
- * why the old data is still read correctly.
+ * why the old data is still read correctly. An entry also matches the end of a longer path.
  */
 const ACCEPTED_CHANGES: readonly string[] = [
   // Directory scans were removed. The key is in `RETIRED_KEYS`, and nothing reads the inventories.
@@ -78,6 +80,11 @@ const ACCEPTED_CHANGES: readonly string[] = [
     'node/vms/record.json.signed.placementSignature',
     'pool/move-mark',
   ].map((path) => `${path}: was removed`),
+  // These rules are unchanged. Since 4.7, zod describes `startsWith` and the flag `i` in the pattern.
+  `.script: pattern changed to ${JSON.stringify('^\\/.*')}`,
+  ...['.searchDomains[]', '.otherDomains[]', '.domain'].map(
+    (path) => `${path}: pattern changed to ${JSON.stringify(`^${DNS_LABEL}(\\.${DNS_LABEL})*$`)}`,
+  ),
 ];
 
 /** The secrets of the frozen clusters. They protect only the fixtures, and later versions need them to read those. */
@@ -121,7 +128,9 @@ export const expectCompatibleSchemas = (fileName: string, current: JsonSchemas):
   let latest: JsonSchemas = {};
   for (const { name, dir } of listFormats()) {
     latest = JSON.parse(readFixture(dir, fileName));
-    const breaks = findBreaks(latest, current).filter((reason) => !ACCEPTED_CHANGES.includes(reason));
+    const breaks = findBreaks(latest, current).filter(
+      (reason) => !ACCEPTED_CHANGES.some((change) => reason.endsWith(change)),
+    );
     expect(breaks, `These changes break the data of ${name}. See "Frozen formats" in STORED.md.`).toEqual([]);
   }
   const additions = findBreaks(current, latest).map((reason) => reason.split(': ')[0]);

@@ -5,7 +5,7 @@ import { compileSelectors, listSelectors, matchSelectors } from '@quorate/core/n
 import { parseSecurityRule } from '@quorate/core/networks/security-rules';
 import type { NetworkConfig, VmNic } from '@quorate/core/vms/vm';
 import { createSnapshot, listChanges, listEntries } from '@quorate/network/state/snapshot';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { createStatePlanner, type NetworkedVm, type PlannedNetwork, type StateInput } from './plan-state';
 
@@ -115,8 +115,8 @@ const describeExpected = (id: string, all: readonly NetworkedVm[], cluster: Stat
   };
 };
 
-it('reaches the same states and digests by any sequence of changes as by planning from scratch', () => {
-  fc.assert(
+it('reaches the same states and digests by any sequence of changes as by planning from scratch', async () => {
+  await fc.assert(
     fc.property(fc.array(anyRound, { minLength: 1, maxLength: 10 }), (rounds) => {
       const planner = createStatePlanner();
       const vms = new Map<string, NetworkedVm>();

@@ -67,7 +67,7 @@ export const createTrimmer = (
 export const toEventHistory = (events: Pick<HistoryContext['stores']['events'], 'page' | 'remove'>): History => ({
   bytesPerItem: 2_048,
   scan: async function* (sinceMs, signal) {
-    for (let before: string | undefined; ; ) {
+    for (let before: string | undefined; ;) {
       const page = await events.page({ limit: PAGE_SIZE, before }, signal);
       const items = page.events.map(({ id, project, at }) => ({ id, project: project ?? null, atMs: Date.parse(at) }));
       yield* items;
@@ -82,7 +82,7 @@ const toJobHistory = (jobs: JobQueue['jobs']): History => ({
   bytesPerItem: 8_192,
   scan: async function* (sinceMs, signal) {
     for (const phase of ['succeeded', 'failed', 'cancelled'] as const)
-      for (let cursor: string | undefined; ; ) {
+      for (let cursor: string | undefined; ;) {
         const page = await jobs.list({ phase, limit: PAGE_SIZE, cursor }, signal);
         const items = page.jobs.map((job) => ({
           id: job.id,

@@ -171,7 +171,7 @@ export const openRepository = async (
 
 const readPages = async <T>(read: (after?: string) => Promise<{ items: readonly T[]; next: string | null }>) => {
   const all: T[] = [];
-  for (let after: string | undefined; all.length <= MAX_LISTED_FILES; ) {
+  for (let after: string | undefined; all.length <= MAX_LISTED_FILES;) {
     const { items, next } = await read(after);
     all.push(...items);
     if (next === null) return all;

@@ -104,7 +104,7 @@ export const runPruneJob = async (deps: BackupsDeps, id: string, run: JobRun) =>
 /** Reads all packs, so that the backups that need a corrupt pack are marked. Returns the problems. */
 const findCorruptPacks = async (deps: BackupsDeps, repository: OpenRepository, run: JobRun): Promise<string[]> => {
   const problems: string[] = [];
-  for (let firstStep = 0; firstStep < PACK_GROUP_COUNT; ) {
+  for (let firstStep = 0; firstStep < PACK_GROUP_COUNT;) {
     const batch = await readPackSteps(deps, { repository, firstStep, count: PACK_GROUP_COUNT - firstStep }, run);
     problems.push(...batch.problems);
     firstStep += batch.count;

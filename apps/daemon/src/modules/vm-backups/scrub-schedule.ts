@@ -14,7 +14,7 @@ const RETRY_MS = 6 * 3_600_000;
 /** Every replica calls this function. The comparison with the repository's record lets only one enqueue the job. */
 const enqueueIfDue = async (deps: BackupsDeps, id: string, signal: AbortSignal): Promise<void> => {
   const { repositories, queue, clock } = deps;
-  for (let jobId: string | null = null; jobId === null; ) {
+  for (let jobId: string | null = null; jobId === null;) {
     const found = await repositories.get(id, signal);
     if (found === null) return;
     const state = getScrubState(found.value);

@@ -100,7 +100,7 @@ async function* exportEntries(store: AuditLogStore, signal: AbortSignal): AsyncG
       return (await store.range(seq, limit, { signal })).entries;
     }
   };
-  for (let seq = start.firstSeq; seq <= newest; ) {
+  for (let seq = start.firstSeq; seq <= newest;) {
     const entries = await read(seq);
     // A gap that trimming caused must not look like tampering.
     if (entries[0]?.seq !== seq && (await store.anchor({ signal })).start.firstSeq > seq)

@@ -88,7 +88,7 @@ const scanClass = async (
     stoppedAt: hasMore ? examinedAt : null,
   });
   let readCount = 0;
-  for (let before = endSeq; before > start.firstSeq; ) {
+  for (let before = endSeq; before > start.firstSeq;) {
     if (readCount >= SEARCH_LIMIT) return stopAt(before);
     // Read only `limit` entries first, which fills the page if all of them match.
     const from = Math.max(

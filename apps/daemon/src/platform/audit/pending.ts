@@ -64,7 +64,7 @@ export const createPendingEntries = (etcd: RecordsEtcd, prefix: string, append: 
       recent.delete(key);
     }
     let chained = 0;
-    for (let next: string | null = from; next !== null; ) {
+    for (let next: string | null = from; next !== null;) {
       const batch: { count: number; next: string | null } = await chainBatch(next, write);
       chained += batch.count;
       next = batch.next;

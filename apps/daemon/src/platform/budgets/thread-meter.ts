@@ -31,8 +31,7 @@ export const createThreadMeter = () => {
     const elapsedMs = nowMs - startedAtMs;
     let cpuMs = elapsedMs;
     if (nowMs - sample.atMs >= CPU_SAMPLE_MS) {
-      // Node.js 20 reports only the CPU time of all threads together, so both times are upper bounds.
-      const { user, system } = process.cpuUsage();
+      const { user, system } = process.threadCpuUsage();
       const totalMs = (user + system) / 1_000;
       cpuMs = Math.min(elapsedMs, totalMs - sample.cpuMs);
       sample = { atMs: nowMs, cpuMs: totalMs };

@@ -101,7 +101,7 @@ const searchPage = async (
   const searchTexts = input.isVisible === undefined ? filterTexts : [];
   const found: QuorateEvent[] = [];
   let before = input.cursor;
-  for (let readCount = 0; readCount < SEARCH_LIMITS.all; ) {
+  for (let readCount = 0; readCount < SEARCH_LIMITS.all;) {
     const limit = readCount === 0 ? SEARCH_LIMITS.first : SEARCH_LIMITS.next;
     const page = await store.page({ limit, before, searchTexts }, signal);
     const last = page.events.find((event) => matches(event) && found.push(event) === input.limit);

@@ -27,7 +27,7 @@ export const trimEvents = async (
   const usableBytes = (1 - FREE_SHARE) * budgetBytes;
   const freeBytes = { userJobs: USER_JOB_SHARE * usableBytes, other: (1 - USER_JOB_SHARE) * usableBytes };
   let remaining = 0;
-  for (let before: string | undefined; ; ) {
+  for (let before: string | undefined; ;) {
     const page = await store.page({ limit: PAGE_SIZE, before }, signal);
     const excess = page.events.filter((event) => {
       const share = isUserJobEvent(event) ? 'userJobs' : 'other';

@@ -214,7 +214,7 @@ const acquire = async (
   const first = await store.begin(id, newRecord, { signal, fence, isCharged: mutation.budgetAccount !== undefined });
   if (first.kind === 'started') return { id, digest, record: first.record, isRetry: false };
   let found: typeof first | null = first;
-  for (let waitedMs = 0; ; ) {
+  for (let waitedMs = 0; ;) {
     if (found === null) return acquire(deps, { id, digest, mutation });
     if (found.kind === 'completed') return { response: decryptOutcome(deps, id, { record: found.record, digest }) };
     if (found.record.value.digest !== digest) throw mismatchError();
@@ -272,7 +272,7 @@ const writeOutcome = async (deps: IdempotencyDeps, finished: FinishedAttempt): P
   const isUnlikelyToSucceed = result.removesSelf || (!outcome.ok && isStoreUnavailable(outcome.error));
   const totalMs = isUnlikelyToSucceed ? RECORD_SHORT_TIMEOUT_MS : RECORD_TIMEOUT_MS;
   const entry = toAuditRecord(mutation, result);
-  for (let { record } = owned; ; ) {
+  for (let { record } = owned; ;) {
     const settlement = toSettlement(deps, { ...owned, record }, finished);
     const settled = deps.store.settle(owned.id, record, settlement);
     const responseBytes = settled.then.reduce((sum, op) => sum + (op.kind === 'put' ? op.value.length : 0), 0);

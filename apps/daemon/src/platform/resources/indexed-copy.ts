@@ -90,7 +90,7 @@ export const createIndexedCopy = <T extends Entry, Index extends string>(options
 /** Returns the index of the first entry whose name is not less than `name`, by binary search. */
 const findPosition = (sorted: readonly { readonly name: string }[], name: string): number => {
   let low = 0;
-  for (let high = sorted.length; low < high; ) {
+  for (let high = sorted.length; low < high;) {
     const middle = (low + high) >>> 1;
     if ((sorted[middle]?.name ?? '') < name) low = middle + 1;
     else high = middle;

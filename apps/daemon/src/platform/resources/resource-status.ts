@@ -109,7 +109,7 @@ export const createStatusStore = <T extends Revisions, Report>(
      */
     update: async (updates: ReadonlyMap<string, StatusUpdate<T, Report>>, signal: AbortSignal): Promise<void> => {
       const entries = [...updates];
-      for (let offset = 0; offset < entries.length; ) {
+      for (let offset = 0; offset < entries.length;) {
         await sync(signal);
         const batch = entries.slice(offset, offset + STATUSES_PER_TRANSACTION);
         const writes = batch.flatMap(([name, update]) => plan(name, update) ?? []);

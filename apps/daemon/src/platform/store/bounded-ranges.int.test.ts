@@ -25,7 +25,7 @@ const evenlySpaced = (count: number): number[] => Array.from({ length: count }, 
 /** Reads all pages, and returns the keys and the `more` flag of each. */
 const readPages = async (etcd: Pick<EtcdClient, 'range'>, limit: number): Promise<unknown[]> => {
   const pages: unknown[] = [];
-  for (let from = prefix, more = true; more; ) {
+  for (let from = prefix, more = true; more;) {
     const page = await etcd.range({ prefix, from, limit });
     pages.push([page.kvs.map(({ key }) => key), page.more]);
     from = `${page.kvs.at(-1)?.key}\0`;

@@ -92,7 +92,7 @@ export const countKinds = async (
   const add = (kind: string, count: number): void =>
     void (count > 0 && counts.set(kind, (counts.get(kind) ?? 0) + count));
   const foreignCount = Number((await peek('')).count) - Number((await peek(keys.root)).count);
-  for (let from: string | undefined; ; ) {
+  for (let from: string | undefined; ;) {
     const key = (await peek(keys.root, from)).kvs[0]?.key;
     if (key === undefined) break;
     const kind = getRecordKind(keyToPath(key));

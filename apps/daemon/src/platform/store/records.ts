@@ -287,7 +287,7 @@ const readPages = async (
   const found: KeyValue[] = [];
   const common = { prefix, limit: pageSize, ...(serializable ? { serializable } : {}) };
   let revision: bigint | undefined;
-  for (let hasMore = true; hasMore; ) {
+  for (let hasMore = true; hasMore;) {
     const last = found.at(-1)?.key;
     // Appending a zero byte gives the smallest key after `last`.
     const range = {

@@ -22,7 +22,7 @@ export const useFindRecord = (path: string): FindRecord => {
       activeController.current = controller;
       setSearch((previous) => withStart(previous, fromName));
       const run = async (): Promise<void> => {
-        for (let name: string | null = fromName; name !== null && !controller.signal.aborted; ) {
+        for (let name: string | null = fromName; name !== null && !controller.signal.aborted;) {
           const response = await api.browse.lastSeen.query({ name, path, limit: 1 }, { signal: controller.signal });
           if (controller.signal.aborted) return;
           setSearch((previous) => withResponse(previous, response));

@@ -29,7 +29,7 @@ const RETRY_DELAY_MS = 1_000;
  * switch to the restored data.
  */
 const retryDuringRestore = async <T,>(sendRequest: () => Promise<T>): Promise<T> => {
-  for (const startedAtMs = Date.now(); ; ) {
+  for (const startedAtMs = Date.now(); ;) {
     try {
       return await sendRequest();
     } catch (error) {

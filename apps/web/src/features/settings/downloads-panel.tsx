@@ -32,7 +32,7 @@ export const DownloadsPanel = () => {
         </div>
         <CopyBlock
           label="Install the CLI"
-          hint="requires Node.js 20.19 or newer"
+          hint="requires Node.js 26 or newer"
           text="sudo install ~/Downloads/quorate /usr/local/bin/"
         />
         <CopyBlock

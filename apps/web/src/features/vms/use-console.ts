@@ -73,7 +73,7 @@ export const useConsole = (
       notify(connection);
     };
     const reconnectLoop = async (): Promise<void> => {
-      for (let failures = 0; ; ) {
+      for (let failures = 0; ;) {
         openedMs = Number.POSITIVE_INFINITY;
         const failure = await runConnection().catch(toApiFailure);
         signal.throwIfAborted();

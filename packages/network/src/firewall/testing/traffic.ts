@@ -135,7 +135,7 @@ export const startTraffic = async (namespace: TestNamespace, addresses: readonly
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   const call = async <Result>(...request: unknown[]): Promise<Result> => {
     child.stdin.write(`${JSON.stringify(request)}\n`);
-    return JSON.parse((await lines.next()).value);
+    return JSON.parse((await lines.next()).value ?? '');
   };
   await call('listen', addresses, ECHO_PORTS);
   return {

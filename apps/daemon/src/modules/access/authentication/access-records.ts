@@ -71,7 +71,7 @@ export const createAccessRecords = (etcd: Pick<EtcdClient, 'range' | 'watch' | '
   readAll: async (signal: AbortSignal): Promise<AccessChanges> => {
     const kvs: KeyValue[] = [];
     let revision = 0n;
-    for (let from: string | null = keys.access; from !== null; ) {
+    for (let from: string | null = keys.access; from !== null;) {
       const page = await etcd.range(
         { prefix: keys.access, limit: PAGE_SIZE, from, serializable: true, ...(revision === 0n ? {} : { revision }) },
         { signal },

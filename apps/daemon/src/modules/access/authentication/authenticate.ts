@@ -323,7 +323,7 @@ export const getAncestorTokens = (
   record: ApiTokenRecord,
 ): readonly ApiTokenRecord[] | null => {
   const ancestors: ApiTokenRecord[] = [];
-  for (let id = record.parentId ?? null; id !== null; ) {
+  for (let id = record.parentId ?? null; id !== null;) {
     const ancestor = apiTokens().get(id)?.value;
     if (ancestor === undefined || ancestors.length === MAX_TOKEN_ANCESTORS) return null;
     ancestors.push(ancestor);

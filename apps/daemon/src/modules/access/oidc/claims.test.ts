@@ -1,5 +1,5 @@
 import { UserNameSchema } from '@quorate/core/access/user-name';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { deriveDisplayName, deriveUserName, getClaim, resolveRole } from './claims';
 
@@ -36,8 +36,8 @@ describe('deriving names from claims', () => {
     [{}, 'user'],
   ])('derives from %j the username %s', (claims, name) => expect(deriveUserName({ ...claims })).toBe(name));
 
-  it('always derives a valid username that leaves space for a suffix', () => {
-    fc.assert(
+  it('always derives a valid username that leaves space for a suffix', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary' }), (text) => {
         expect(UserNameSchema.safeParse(`${deriveUserName({ preferred_username: text })}-1234567`).success).toBe(true);
       }),

@@ -124,7 +124,7 @@ export const createRecordRestoresStore = (etcd: RestoresEtcd) => {
     /** Yields the parts that have not been undone, oldest first. */
     parts: async function* (id: string, signal: AbortSignal): AsyncGenerator<StoredPart> {
       const prefix = keys.recordUndos(id);
-      for (let from: string | null = prefix; from !== null; ) {
+      for (let from: string | null = prefix; from !== null;) {
         const range: Parameters<RestoresEtcd['range']>[0] = { prefix, from, limit: PART_PAGE_SIZE };
         const page = await confirmedRead(etcd, () => etcd.range(range, { signal }));
         for (const kv of page.kvs)

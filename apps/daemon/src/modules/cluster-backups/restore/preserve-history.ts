@@ -186,7 +186,7 @@ const readEntries = async (
   options: CommitOptions,
 ): Promise<Item[]> => {
   const entries: Item[] = [];
-  for (let next = from; next <= to; ) {
+  for (let next = from; next <= to;) {
     const { kvs } = await etcd.range(
       { prefix: log.entries, from: log.entry(next), limit: MAX_BATCH_OPS },
       toCallOptions(options),

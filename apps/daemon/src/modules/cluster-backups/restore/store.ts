@@ -210,7 +210,7 @@ const createCounters = (etcd: Etcd) => ({
   countUpTo: async (kind: string, revision: bigint, signal: AbortSignal): Promise<number> => {
     const boundedEtcd = withBoundedRanges(etcd);
     let count = 0;
-    for (let from: string | undefined; ; ) {
+    for (let from: string | undefined; ;) {
       const prefix = `${keys.root}${kind}`;
       const page = await boundedEtcd.range(
         { prefix, limit: PAGE_SIZE, keysOnly: true, serializable: true, ...(from === undefined ? {} : { from }) },

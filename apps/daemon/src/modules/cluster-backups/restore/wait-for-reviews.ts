@@ -26,7 +26,7 @@ export const waitForVoterReviews = async (
 ): Promise<void> => {
   const startedAtMs = clock.monotonic();
   const waitFor = async (replicaUrl: string): Promise<void> => {
-    for (let respondedAtMs = startedAtMs; ; ) {
+    for (let respondedAtMs = startedAtMs; ;) {
       const progress = await fetchProgress(replicaUrl, id, signal).catch(() => null);
       if (progress !== null && (progress.isReviewed === true || !PHASES_BEFORE_REVIEW.includes(progress.phase))) return;
       const nowMs = clock.monotonic();

@@ -214,7 +214,7 @@ describe('the list of changes', () => {
     const networks = Array.from({ length: 25 }, (_, index) => network(`net-${index}`, []));
     const { changes } = restore(Object.assign(apiToken('t'), ...networks), {});
     const names: string[] = [];
-    for (let cursor: string | null | undefined; cursor !== null; ) {
+    for (let cursor: string | null | undefined; cursor !== null;) {
       const page = await takePage(changes, { limit: 10, cursor, showsCredentials: false });
       names.push(...page.changes.map(({ name }) => name));
       cursor = page.nextCursor;

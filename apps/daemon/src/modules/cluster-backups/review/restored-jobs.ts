@@ -33,7 +33,7 @@ export async function* listExternalJobs(etcd: JobsEtcd, signal: AbortSignal): As
   const deps = { etcd, counts: createQueuesReader(etcd) };
   for (const kind of EXTERNAL_EFFECT_KINDS)
     for (const phase of UNFINISHED_PHASES)
-      for (let cursor: string | null | undefined; cursor !== null; ) {
+      for (let cursor: string | null | undefined; cursor !== null;) {
         const page = await listJobs(deps, { kind, phase, limit: PAGE_SIZE, cursor }, signal);
         yield* page.jobs;
         cursor = page.nextCursor;

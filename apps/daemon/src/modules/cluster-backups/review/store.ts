@@ -67,7 +67,7 @@ export async function* readChanges(
   signal: AbortSignal,
 ): AsyncGenerator<ListedChange> {
   const prefix = keys.reviewChanges(id);
-  for (let from: string | null = `${prefix}${cursor}`; from !== null; ) {
+  for (let from: string | null = `${prefix}${cursor}`; from !== null;) {
     const range: { prefix: string; from: string; limit: number } = { prefix, from, limit: PAGE_SIZE };
     const { kvs, more } = await confirmedRead(etcd, () => etcd.range(range, { signal }));
     for (const kv of kvs) {

@@ -42,7 +42,7 @@ const setUp = async (address: string): Promise<void> => {
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     banner: { js },
   });
 };

@@ -38,7 +38,7 @@ const undelete = async (context: UndeleteContext, name: string, { actor, idempot
       hint: 'Run "quorate cluster backup list --deleted" to list the backups that can be undeleted.',
       data: { name },
     });
-  for (let isStored = false; !isStored; ) {
+  for (let isStored = false; !isStored;) {
     const writes = (await listCopies()).map(({ record, ...found }) =>
       store.writeDeleted({ ...found, record: record && { ...record, isUndeleteRequested: true } }, signal),
     );

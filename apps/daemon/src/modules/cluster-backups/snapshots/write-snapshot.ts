@@ -97,7 +97,7 @@ const peekStream = async (
 ): Promise<{ readonly head: Buffer; readonly replay: AsyncIterable<Uint8Array> }> => {
   const rest = stream[Symbol.asyncIterator]();
   const chunks: Buffer[] = [];
-  for (let remainingBytes = bytes; remainingBytes > 0; ) {
+  for (let remainingBytes = bytes; remainingBytes > 0;) {
     const next = await rest.next();
     if (next.done === true) break;
     // Copy the chunk, because the source may reuse its buffer for the next one.
@@ -232,7 +232,7 @@ async function* inBatches(stream: AsyncIterable<Uint8Array>, pace?: Pace): Async
   let bytes = 0;
   for await (const chunk of stream) {
     await pace?.(chunk.length);
-    for (let offset = 0; offset < chunk.length; ) {
+    for (let offset = 0; offset < chunk.length;) {
       const part = chunk.subarray(offset, offset + BATCH_BYTES - bytes);
       current.set(part, bytes);
       bytes += part.length;

@@ -48,7 +48,7 @@ export const createKeyRotationStore = (etcd: RecordsEtcd) => {
 
       async function reencryptKind({ prefix, rewrite }: SecretKind): Promise<number> {
         let changed = 0;
-        for (let from: string | undefined; ; ) {
+        for (let from: string | undefined; ;) {
           const page = await etcd.range(
             { prefix, limit: PAGE_SIZE, ...(from === undefined ? {} : { from }) },
             { signal },

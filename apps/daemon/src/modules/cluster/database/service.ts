@@ -224,7 +224,7 @@ const pollUntilDone = async (
   poll: () => Promise<DefragmentResult | null>,
   signal: AbortSignal,
 ): Promise<DefragmentResult> => {
-  for (let failed = 0; ; ) {
+  for (let failed = 0; ;) {
     try {
       const done = await poll();
       if (done !== null) return done;

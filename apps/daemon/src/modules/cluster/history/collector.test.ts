@@ -2,7 +2,6 @@ import { MINUTE_MS } from '@quorate/core/history/grid';
 import { createMetricsRecorder } from '@quorate/host/metrics-recorder';
 import { expect, it } from 'vitest';
 import { COLLECT_EVERY_MS, createCollector } from './collector';
-import { findOffReason } from './service';
 
 const START = 29_000_000;
 
@@ -45,9 +44,3 @@ it.each([-3_600_000, -20_000, 20_000, 86_400_000])(
     for (const minutes of received) expect(minutes).toEqual(expect.arrayContaining([0, 1, 2]));
   },
 );
-
-it('says why the history is off', () => {
-  expect(findOffReason(true, '24.1.0')).toBeNull();
-  expect(findOffReason(true, '20.19.0')).toMatch(/requires Node.js 24 .* 20\.19\.0/);
-  expect(findOffReason(false, '24.1.0')).toContain('history.enabled');
-});

@@ -45,7 +45,7 @@ export const fillGaps = async (deps: FillDeps, peers: readonly HistoryPeer[], si
       const recent = isStarting && stepMinutes === 1 ? steps.filter(([, start]) => start >= firstRecentMinute) : [];
       // Users need the latest steps first.
       const starts = [...new Set([...gaps, ...recent].map(([, start]) => start))].sort((a, b) => b - a);
-      for (let after = 0; starts.length > 0; ) {
+      for (let after = 0; starts.length > 0;) {
         const page = await peer
           .readRows({ stepMinutes, starts: starts.slice(0, MAX_COPIED_STEPS), after })
           .catch(() => null);

@@ -27,7 +27,6 @@ import type { Sampler } from '../metrics/sampler';
 import { COLLECT_EVERY_MS, createCollector, type HostReport } from './collector';
 import { fillGaps, type HistoryPeer } from './fill-gaps';
 import { toReplicaValues, toTrendValues } from './replica-metrics';
-import { hasSqlite } from './sqlite';
 import type { HistoryWindow, SeriesSelector } from './store';
 import { createStoreThread, type ThreadDeps } from './store-thread';
 
@@ -45,14 +44,6 @@ const TIMEOUT_MS = { recent: 4_000, copy: 30_000 };
 /** Gaps are looked for soon after the start, when this replica knows the others, and then rarely. */
 const FILL_EVERY_MS = { starting: 20_000, running: 10 * MINUTE_MS };
 const STARTING_FILLS = 3;
-
-/** Returns why a replica keeps no history, or null if it keeps one. */
-export const findOffReason = (isEnabled: boolean, nodeVersion = process.versions.node): string | null => {
-  if (!isEnabled) return 'The metrics history is off, because history.enabled is false on this host.';
-  return hasSqlite(nodeVersion)
-    ? null
-    : `The metrics history is off, because it requires Node.js 24 and this host runs on Node.js ${nodeVersion}.`;
-};
 
 /** Keeps the latest load of each host in memory. */
 const createLoadCache = ({ clock }: HistoryContext) => {
@@ -114,7 +105,9 @@ const toReplicaRows = ({ host, minutes }: HostReport): HistoryRow[] =>
 export const startHistoryService = (context: HistoryContext, loadProgram: ThreadDeps['loadProgram']) => {
   const { clock, config, observer, signal } = context;
   const logger = context.logger.child({ component: 'history' });
-  const offReason = findOffReason(config.history.enabled);
+  const offReason = config.history.enabled
+    ? null
+    : 'The metrics history is off, because history.enabled is false on this host.';
   if (offReason !== null) logger.info({ reason: offReason }, 'this replica keeps no metrics history');
   const directory = join(context.paths.dataDir, 'history');
   const etcdDirectories = { dir: getAgentDir(context.paths.dataDir), etcdDir: context.paths.etcdDataDir };

@@ -1,4 +1,5 @@
-/** Loads `node:sqlite`, and declares the part of it that the history uses. The types of Node.js 20 do not have it. */
+/** Opens the history's database. Its types add the shape of a row to those of `node:sqlite`. */
+import { DatabaseSync } from 'node:sqlite';
 
 type Value = string | number | bigint | Uint8Array | null;
 
@@ -16,14 +17,8 @@ export type Database = {
   readonly close: () => void;
 };
 
-/** Node.js 22 has an experimental version of the module, which is not tested. */
-export const hasSqlite = (nodeVersion = process.versions.node): boolean => Number.parseInt(nodeVersion, 10) >= 24;
-
-/** Opens or creates a database. Requires `hasSqlite()`. */
-export const openDatabase = (file: string): Database => {
-  const sqlite = process.getBuiltinModule('node:sqlite') as { DatabaseSync: new (file: string) => Database };
-  return new sqlite.DatabaseSync(file);
-};
+/** Opens or creates a database. */
+export const openDatabase = (file: string): Database => new DatabaseSync(file) as unknown as Database;
 
 const SQLITE_CORRUPT = 11;
 const SQLITE_NOTADB = 26;

@@ -27,8 +27,7 @@ export const createStoreThread = (settings: StoreSettings, { logger, loadProgram
   let isClosed = false;
 
   const start = (program: string): Worker => {
-    // Some releases of Node.js 24 print a warning that the SQLite module is experimental.
-    const started = new Worker(program, { eval: true, workerData: settings, execArgv: ['--no-warnings'] });
+    const started = new Worker(program, { eval: true, workerData: settings, execArgv: [] });
     started.on('message', (reply: StoreReply) => {
       if (reply.kind === 'reset')
         return logger.warn({ reason: reply.message }, 'deleted the corrupt metrics history of this replica');

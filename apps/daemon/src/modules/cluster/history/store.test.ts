@@ -9,7 +9,6 @@ import { addSample, createSummary } from '@quorate/kit/metric-summary';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { readProgram } from '../../../platform/testing/bundle-program';
 import { fillGaps, type HistoryPeer } from './fill-gaps';
-import { hasSqlite } from './sqlite';
 import { createHistoryStore, getGrowthBytes, type StoreOperations } from './store';
 import { createStoreThread, type StoreThread } from './store-thread';
 
@@ -81,7 +80,7 @@ it('leaves the space that etcd, the guests and the health check of the disk need
   expect([getGrowthGib(2, 40, 3), getGrowthGib(4, 40, 3), getGrowthGib(6, 1_000, 0)]).toEqual([0, 1, 1]);
 });
 
-describe.runIf(hasSqlite())('the history store', () => {
+describe('the history store', () => {
   it('keeps the highest sample and the weighted average at every resolution', () => {
     const store = openStore();
     store.write([toRow(NOW - 2, [100, 0, 0, 0, 0, 0]), toRow(NOW - 1, [10, 10])]);

@@ -110,7 +110,7 @@ const waitForPhase = async (
   tokenId: string,
   phase: AdoptState['phase'],
 ): Promise<AdoptState> => {
-  for (const deadline = performance.now() + 20_000; performance.now() < deadline; ) {
+  for (const deadline = performance.now() + 20_000; performance.now() < deadline;) {
     const state = await remoteJoins.state(tokenId, NEVER_ABORTED);
     if (state.phase === phase) return state;
     // Yield to the event loop, because calls that are served from memory would starve sockets and timers.

@@ -37,9 +37,8 @@ export const createUpgradeService = (context: UpgradeContext, deps: UpgradeDeps)
     await deps.mayRestart();
     const { binary, version } = await deps.requireCompatibleEtcd();
     const next = await program.readNewVersion(signal);
-    const { restarts } = program;
     return {
-      quorate: { running: QUORATE_VERSION, installed: next ?? QUORATE_VERSION, isNew: next !== null, restarts },
+      quorate: { running: QUORATE_VERSION, installed: next ?? QUORATE_VERSION, isNew: next !== null },
       etcd: { running: (await context.etcd.status({ signal })).version, installed: version, file: binary },
     };
   };
@@ -52,11 +51,9 @@ export const createUpgradeService = (context: UpgradeContext, deps: UpgradeDeps)
       const request = { url: replicaUrl ?? '', method: 'GET', path: '/v1/replica/programs' } as const;
       return context.client().call({ ...request, schema: ProgramsSchema, signal, timeoutMs: REQUEST_TIMEOUT_MS });
     },
-    /** Restarts this replica, unless only an administrator can. A new etcd alone needs no new process. */
-    restart: ({ quorate }: Programs): void => {
-      if (!quorate.isNew) context.restart('upgraded', RESTART_AFTER_MS);
-      else if (quorate.restarts !== 'manual') context.restart('version-changed', RESTART_AFTER_MS);
-    },
+    /** Restarts this replica. A new etcd alone needs no new process. */
+    restart: ({ quorate }: Programs): void =>
+      context.restart(quorate.isNew ? 'version-changed' : 'upgraded', RESTART_AFTER_MS),
   };
 };
 export type UpgradeService = ReturnType<typeof createUpgradeService>;

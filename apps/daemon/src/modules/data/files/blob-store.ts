@@ -242,7 +242,7 @@ const append = async (
       throw new AppError('INVALID_INPUT', {
         message: `received more data for ${file.name} than its declared size of ${formatBytes(file.sizeBytes)}`,
       });
-    for (let rest = chunk; rest.length > 0; ) {
+    for (let rest = chunk; rest.length > 0;) {
       const piece = rest.subarray(0, CHUNK_BYTES - (size - written));
       buffer.set(piece, size - written);
       size += piece.length;
@@ -272,7 +272,7 @@ async function* read(
   const handle = await open(join(deps.dir, isPart ? `${sha256}.part` : sha256));
   try {
     let chunk: Buffer | undefined;
-    for (let position = from; position < to; ) {
+    for (let position = from; position < to;) {
       const length = Math.min(CHUNK_BYTES, to - position);
       chunk = reusesBuffer && chunk ? chunk.subarray(0, length) : Buffer.allocUnsafe(length);
       const bytesRead = (await handle.read(chunk, 0, chunk.length, position).catch(ignoreUnreadable))?.bytesRead ?? 0;

@@ -358,7 +358,7 @@ const receive = async (
   });
   // Update the record even if the file is already stored. The write tells replicas without a copy that one is available
   // now.
-  for (let isAnnounced = !isComplete; !isAnnounced; ) {
+  for (let isAnnounced = !isComplete; !isAnnounced;) {
     const current = await find(deps, file, signal);
     isAnnounced = await store.setPhase(current, current.record.phase === 'stored' ? 'stored' : 'copying', { signal });
   }

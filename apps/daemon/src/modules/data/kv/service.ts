@@ -133,7 +133,7 @@ const searchKeys = async (
 ) => {
   const entries: KvEntry[] = [];
   let count = 0;
-  for (let from: string | null | undefined = after; from !== null; ) {
+  for (let from: string | null | undefined = after; from !== null;) {
     const page = await store.page({ prefix, after: from, limit: SEARCH_PAGE }, signal);
     const matches = filterBySearch(page.entries, search, ({ key, value }) => [key, value]);
     count += matches.length;

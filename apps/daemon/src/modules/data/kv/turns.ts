@@ -33,7 +33,7 @@ export const waitForTurn = async ({ etcd, clock, replica, signal }: TurnsDeps): 
   const key = TICKETS.getKey(replica);
   const take: Op = { kind: 'put', key, value: TICKET };
   await commit({ etcd }, { compares: [{ kind: 'create-revision', key, equals: 0n }], then: [take] }, { signal });
-  for (let seen = { revision: 0n, atMs: 0 }; ; ) {
+  for (let seen = { revision: 0n, atMs: 0 }; ;) {
     const tickets = await readAll(etcd, { prefix: TICKETS.prefix, pageSize: 100, signal });
     const [first] = tickets.sort(byAge);
     if (first === undefined || first.key === key || !tickets.some((ticket) => ticket.key === key)) return;

@@ -23,7 +23,7 @@ const createReplica = (
     return { running, installed };
   };
   const programs = {
-    quorate: { ...parse(quorate), isNew: quorate.includes('>'), restarts: 'supervisor' as const },
+    quorate: { ...parse(quorate), isNew: quorate.includes('>') },
     etcd: { ...parse(etcd), file },
   };
   return { name, role: 'voter', phase: 'ready', lagEntries: 0, isLeader: name === 'r0', programs };

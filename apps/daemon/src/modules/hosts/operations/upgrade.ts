@@ -70,9 +70,8 @@ export const restartReplicas: Step = async (deps, { record: { version = '' }, vi
   const decision = decideRestart(await observeReplicas(deps, signal), { version, selected: visit.restarting });
   if (decision.kind === 'done') return { kind: 'finish', state: 'done' };
   if (decision.kind === 'wait') return decision;
-  const { name, programs } = decision.replica;
-  const isManual = programs.quorate.isNew && programs.quorate.restarts === 'manual';
-  const detail = isManual ? `Restart quorated on ${name} manually.` : `${name} is restarting.`;
+  const { name } = decision.replica;
+  const detail = `${name} is restarting.`;
   return { kind: 'wait', detail, changes: { restarting: name }, hasProgressed: name !== visit.restarting };
 };
 

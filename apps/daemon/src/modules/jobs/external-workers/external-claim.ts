@@ -131,7 +131,7 @@ const waitForJobs = async (deps: ExternalClaimDeps, request: ClaimRequest): Prom
   const endsAtMs = clock.monotonic() + Math.max(SHORTEST_WAIT_MS, input.wait * 1_000);
   const renewAfterMs = (worker.leaseSeconds * 1_000) / RENEWALS;
   try {
-    for (let renewAtMs = clock.monotonic() + renewAfterMs; !isFinished() && clock.monotonic() < endsAtMs; ) {
+    for (let renewAtMs = clock.monotonic() + renewAfterMs; !isFinished() && clock.monotonic() < endsAtMs;) {
       if (clock.monotonic() >= renewAtMs) {
         await deps.registry.renew(worker, signal);
         renewAtMs = clock.monotonic() + renewAfterMs;

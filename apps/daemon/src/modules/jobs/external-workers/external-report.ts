@@ -43,7 +43,7 @@ export const createExternalReport =
     const { registration } = worker;
     const rejected = new Map<string, AppError>();
     let remaining = reports;
-    for (let conflicts = 0; remaining.length > 0; ) {
+    for (let conflicts = 0; remaining.length > 0;) {
       const claims = mapJobsToClaims((await readClaims(deps.etcd, { worker: registration.id }, signal)).claims);
       const held: HeldReport[] = [];
       for (const report of remaining) {

@@ -138,7 +138,7 @@ export const createDependents = (deps: DependentsDeps, signal: AbortSignal): Dep
       start();
     },
     updateNow: async (dependency, until) => {
-      for (let finishedIds = [dependency]; finishedIds.length > 0; ) {
+      for (let finishedIds = [dependency]; finishedIds.length > 0;) {
         const waiting = (await Promise.all(finishedIds.map((id) => readDependents(etcd, id, until)))).flat();
         finishedIds = [];
         for (let offset = 0; offset < waiting.length; offset += BATCH_SIZE)

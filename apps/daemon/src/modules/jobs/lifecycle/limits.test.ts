@@ -1,5 +1,5 @@
 import { systemClock } from '@quorate/kit/clock';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { KnownQueue } from '../store/queues-store';
 import { readySinceMs } from './job-metrics';
@@ -33,16 +33,16 @@ const makeLimits = (...queues: readonly [string, KnownQueue][]) => {
 };
 
 describe('admitWithin', () => {
-  it('admits the first jobs of each queue up to its capacity, and reports the queues that are full', () => {
+  it('admits the first jobs of each queue up to its capacity, and reports the queues that are full', async () => {
     const queues = fc.constantFrom('a', 'b', 'c');
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(queues), fc.dictionary(queues, fc.integer({ min: -3, max: 9 })), (names, places) => {
         const jobs = names.map((name, index) => ({ name, at: index, count: 1 + (index % 3) }));
         const { admitted, short } = admitWithin(jobs, ({ name }) => name, new Map(Object.entries(places)));
         const expandJobs = (groups: readonly (typeof jobs)[number][], queueName: string) =>
           groups.flatMap(({ name, at: index, count }) => Array(name === queueName ? count : 0).fill(index));
-        for (const name of ['a', 'b', 'c']) {
-          expect(expandJobs(admitted, name)).toEqual(expandJobs(jobs, name).slice(0, Math.max(0, places[name] ?? 0)));
+        for (const name of ['a', 'b', 'c'] as const) {
+          expect(expandJobs(admitted, name)).toEqual(expandJobs(jobs, name).slice(0, Math.max(0, places[name])));
           expect(short.has(name)).toBe(expandJobs(admitted, name).length < expandJobs(jobs, name).length);
         }
       }),

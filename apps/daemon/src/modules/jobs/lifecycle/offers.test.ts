@@ -1,7 +1,7 @@
 import { createPageNameGenerator } from '@quorate/core/jobs/job-id';
 import type { KeyValue, RangeOptions, WatchEvent } from '@quorate/etcd/api';
 import { systemClock } from '@quorate/kit/clock';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { encodeJson } from '../store/records';
@@ -22,7 +22,7 @@ describe('createOpenOffers', () => {
       action: fc.constantFrom('put', 'delete', 'hear', 'read', 'answer'),
       page: fc.constantFrom(...pages),
     });
-    const property = fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
+    const property = fc.property(fc.array(step, { maxLength: 30 }), async (steps) => {
       const stored = new Map<string, KeyValue>();
       const undelivered: WatchEvent[] = [];
       const pendingResponses: (() => void)[] = [];

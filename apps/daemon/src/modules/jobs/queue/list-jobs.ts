@@ -117,7 +117,7 @@ const listAt = async (
   let scanned = 0;
   const from = Math.max(0, order.indexOf(cursorPhase as JobPhase));
   for (const [phaseOffset, phase] of order.slice(from).entries()) {
-    for (let after: string | null = phase === cursorPhase ? cursorAfter : ''; after !== null; ) {
+    for (let after: string | null = phase === cursorPhase ? cursorAfter : ''; after !== null;) {
       const limit = input.limit - jobs.length;
       const page = await readPage(etcd, { phase, queueIds, limit, after: after || null }, signal);
       scanned += readCost(input, limit);

@@ -129,7 +129,7 @@ export const createSchedulesStore = (etcd: SchedulesEtcd) => {
     follow: async function* (signal: AbortSignal): AsyncGenerator<ScheduleChange> {
       let after: string | null = null;
       let revision: bigint | undefined;
-      for (let hasMore = true; hasMore; ) {
+      for (let hasMore = true; hasMore;) {
         const read: SchedulePage = await readPage(
           { after, limit: READ_PAGE_SIZE, ...(revision === undefined ? {} : { revision }) },
           signal,

@@ -123,7 +123,7 @@ export const createExternalRegistry = ({
     const workers: Worker[] = [];
     let total = 0;
     // Only live workers have a record, so it is cheap to read and count all of them.
-    for (let from: string = keys.jobs.workers, more = true; more; ) {
+    for (let from: string = keys.jobs.workers, more = true; more;) {
       const page = await confirmedRead(etcd, () =>
         etcd.range({ prefix: keys.jobs.workers, limit: READ_PAGE_SIZE, from }, { signal }),
       );

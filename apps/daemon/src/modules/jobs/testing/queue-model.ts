@@ -272,7 +272,7 @@ const runRandomOperation = async (world: World): Promise<void> => {
 
 const listAllJobs = async (service: JobsService) => {
   const jobs = [];
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const page = await service.list({ limit: 200, ...(cursor === undefined ? {} : { cursor }) }, NEVER);
     jobs.push(...page.jobs);
     if (page.nextCursor === null) return jobs;

@@ -11,8 +11,8 @@ export const testParser: Parser<string, { readonly pid: number; readonly count: 
     if (document === 'invalid') throw new AppError('OVA_INVALID', { message: 'invalid', hint: 'Fix it.' });
     if (document === 'backtrack' && /^(a+)+$/.test(`${'a'.repeat(64)}!`)) count = 0;
     if (document === 'recurse') count = recurse();
-    if (document === 'allocate') for (const kept: unknown[] = []; ; ) kept.push(new Array(100_000).fill(0));
-    for (const start = process.cpuUsage(); document === 'slow' && getCpuMsSince(start) < 20; );
+    if (document === 'allocate') for (const kept: unknown[] = []; ;) kept.push(new Array(100_000).fill(0));
+    for (const start = process.cpuUsage(); document === 'slow' && getCpuMsSince(start) < 20;);
     count += 1;
     return { pid: process.pid, count };
   },

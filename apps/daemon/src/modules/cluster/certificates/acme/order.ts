@@ -84,7 +84,7 @@ const waitUntilObsolete = async (
   { lock, edit }: { readonly lock: EtcdLock; readonly edit: string },
   signal: AbortSignal,
 ): Promise<void> => {
-  for (let keptAtMs = clock.monotonic(); !signal.aborted && clock.monotonic() - keptAtMs < KEEP_TIMEOUT_MS; ) {
+  for (let keptAtMs = clock.monotonic(); !signal.aborted && clock.monotonic() - keptAtMs < KEEP_TIMEOUT_MS;) {
     try {
       await clock.sleep(KEEP_INTERVAL_MS, signal);
       const startedAtMs = clock.monotonic();
