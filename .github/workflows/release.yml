@@ -20,7 +20,7 @@ jobs:
     permissions:
       contents: read
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       # The build of the ISO mounts file systems.
       options: --privileged --init
     timeout-minutes: 120
@@ -37,7 +37,7 @@ jobs:
       - uses: actions/setup-go@v7
         with:
           # The directive in go.mod would select the first patch release, without its security fixes.
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
       - name: Build and sign the release

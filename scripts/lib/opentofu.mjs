@@ -8,7 +8,7 @@ import { SetupProblem } from './problem.mjs';
 import { ensureCondaProgram, linkProgram } from './provide-program.mjs';
 
 /** Keep this in sync with the provider's go.mod. */
-const GO_MINOR = 26;
+const GO_MINOR = 27;
 const OPENTOFU_PACKAGE = 'opentofu=1.11';
 
 /**
