@@ -115,7 +115,7 @@ export class TunnelAgent extends HttpsProxyAgent<string> {
     try {
       // The library would present the proxy's rejection as a response from the destination.
       if (status !== 200) throw proxyRejected(this.#proxy, { target: `${host}:${options.port}`, status });
-      // Node.js 24 discards a socket that has unread data, such as a fast server's handshake reply. The library returns
+      // Node.js discards a socket that has unread data, such as a fast server's handshake reply. The library returns
       // the socket during the handshake (findings/https-proxy-agent-node-24.sh).
       await once(socket, 'secureConnect', { signal });
       return socket;

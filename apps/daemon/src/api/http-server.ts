@@ -87,7 +87,7 @@ export const createPublicServer = async (deps: PublicServerDeps): Promise<TcpSer
   const tls = deps.certificate && {
     certificate: deps.certificate,
     minVersion: 'TLSv1.2' as const,
-    options: toSelectionOptions(deps.selectCertificate ?? (() => null), deps.certificate().certPem),
+    options: toSelectionOptions(deps.selectCertificate ?? (() => null)),
   };
   const { logger, behindProxy, proxies, stopping } = deps;
   const app = createApp({

@@ -491,11 +491,6 @@ describe('evaluateHealthChecks', () => {
       { members: withMember('n1', { quorateVersion: '0.10.0', etcdVersion: '3.6.1' }) },
       ['VERSION_SKEW info: Quorate 0.1.0, 0.10.0', 'VERSION_SKEW info: etcd 3.5.30, 3.6.1'],
     ],
-    [
-      'a Node.js version past its end of life',
-      { nodeVersion: '23.11.0' },
-      ['RUNTIME_END_OF_LIFE info: support ended on 2025-06-01'],
-    ],
     ['an unknown version', { members: withMember('n1', { quorateVersion: null, etcdVersion: null }) }, []],
     [
       'a certificate with 29 days left',
@@ -638,8 +633,8 @@ describe('evaluateHealthChecks', () => {
   });
 
   it.each([
-    ['24.24.0', '2028-04-30T23:59:59Z', []],
-    ['24.24.0', '2028-05-01T00:00:00Z', ['RUNTIME_END_OF_LIFE info: support ended on 2028-04-30']],
+    ['26.15.1', '2029-04-30T23:59:59Z', []],
+    ['26.15.1', '2029-05-01T00:00:00Z', ['RUNTIME_END_OF_LIFE info: support ended on 2029-04-30']],
     ['99.0.0', '2040-01-01', []],
   ])('reports Node.js %s at %s only after its end of life', (nodeVersion, now, expected) => {
     expect(summarizeChecks({ nodeVersion, nowMs: Date.parse(now), certificates: [] })).toEqual(expected);

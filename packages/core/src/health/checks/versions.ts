@@ -12,12 +12,6 @@ import { type HealthView, memberLabel, selfName } from '../health-view';
  * Source: the Node.js release schedule, https://github.com/nodejs/Release/blob/main/schedule.json.
  */
 const END_OF_LIFE: Readonly<Record<number, string>> = {
-  20: '2026-04-30',
-  21: '2024-06-01',
-  22: '2027-04-30',
-  23: '2025-06-01',
-  24: '2028-04-30',
-  25: '2026-06-01',
   26: '2029-04-30',
   27: '2030-04-30',
 };
@@ -132,7 +126,7 @@ export const versionChecks = {
   /** `version` is the Node.js version, and `endOfLife` is a date in the form YYYY-MM-DD. */
   RUNTIME_END_OF_LIFE: defineCheck<{ readonly name: string; readonly version: string; readonly endOfLife: string }>({
     guide: 'guides/upgrade#upgrade-nodejs',
-    example: { name: 'quorate-1', version: '20.20.2', endOfLife: '2026-04-30' },
+    example: { name: 'quorate-1', version: '26.15.1', endOfLife: '2029-04-30' },
     find: (view) => {
       const { nodeVersion: version = '', nowMs } = view;
       const endOfLife = END_OF_LIFE[Number.parseInt(version, 10)];
