@@ -89,7 +89,7 @@ export default defineConfig({
     maxWorkers: 2,
     // Transforming the daemon's sources costs about as much CPU time as loading them, so the result is kept on disk.
     // A mutated module must be neither read from that cache nor written to it.
-    experimental: { fsModuleCache: !mutation },
+    fsModuleCache: !mutation,
     tags,
     sequence: { sequencer: LongestFirst },
     projects: [
