@@ -104,11 +104,11 @@ export const checkNetworksUnderSystemd = async (hosts: NetworkHosts): Promise<vo
     if ((await onNodes(LIST_PROGRAMS)) !== before) throw new Error('the service restarted its programs');
     return `${(await replica.runOrThrow('wc -l < /root/rounds')).trim()} rounds of requests without an error`;
   });
-  await step('a node reboots, and its VM then migrates', async () => {
+  await step('a node reboots, its VM leaves it without a restart, and then migrates back', async () => {
     await agent.reboot();
-    await startWebServer(replica, 'web2');
+    // A guest that had restarted would have no web server.
     await waitForTraffic();
-    await replica.runOrThrow('quorate vm migrate web2 --node quorate-0', WAIT);
+    await retry(replica, `quorate vm migrate web2 --node ${agent.name}`);
     return waitForTraffic();
   });
   await step('uninstall the packages', async () => {

@@ -151,7 +151,8 @@ export const checkVmsUnderSystemd = async ([replica, agent]: readonly [SystemdHo
     await waitForBootCount(1);
     return 'its guest has booted once';
   });
-  await step('the host reboots', async () => {
+  await step('the host reboots, and is set to shut its guests down instead of migrating them', async () => {
+    await replica.runOrThrow('systemctl mask --now quorate-evacuate');
     const down = expectOrder(findVmNames(await rebootAndReadJournal(replica), 'Stopped'), VM_NAMES.toReversed());
     await waitForBootCount(2);
     return `shut down: ${down}; started: ${expectOrder(findVmNames(await replica.runOrThrow('journalctl --output cat'), 'Started'), VM_NAMES)}`;
