@@ -146,7 +146,15 @@ scenario('a host that reaches only Ceph loses its guests after 30 seconds, excep
   await sleep(28 * SECOND);
   repairs.push(isolate(next, 'both', { network: 'storage' }));
   await expectFailover(guest, [8, 25]);
-  all(repairs)();
+  await repairAndSettle(cluster, all(repairs));
+
+  // That stalls Ceph, and so the takeover. With a frozen heartbeat, only the wait prevents a second process.
+  const last = await untilRunning(cluster, guest.name);
+  const repairLink = isolate(last, 'both', { network: 'management' });
+  await sleep(29 * SECOND);
+  const thaws = [last.agent.process as Process, ...last.findProcesses('python3')].map(freezeProcess);
+  await expectFailover(guest, [0, 15]);
+  all([...thaws, repairLink])();
   await untilNoLeftovers(cluster);
 });
 
