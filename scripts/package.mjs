@@ -39,7 +39,7 @@ const releaseDir = join(workDir, 'release');
 const log = (line) => process.stdout.write(`setup   ${line}\n`);
 
 const { outDir, hasIso, repository } = readArguments();
-await switchToPinnedNode();
+await switchToPinnedNode({ isPackaged: true });
 try {
   if (`${outDir}/`.startsWith(`${workDir}/`))
     throw new SetupProblem(`--out must not be in ${workDir}`, { detail: 'Every build deletes that directory.' });

@@ -40,7 +40,7 @@ const usage = `Usage: npm run release -- [OPTIONS]
 const log = (line) => process.stdout.write(`release ${line}\n`);
 
 const options = readArguments();
-await switchToPinnedNode();
+await switchToPinnedNode({ isPackaged: true });
 try {
   const key = takeSigningKey(options.keyFile);
   await requireTaggedCommit();

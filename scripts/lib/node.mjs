@@ -1,5 +1,5 @@
 // Makes the scripts run on the Node.js version in .node-version, whichever version started them.
-import { existsSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { capture, runInTerminal } from './exec.mjs';
 import { withSetupLock } from './lock.mjs';
@@ -13,15 +13,19 @@ const print = (line) => process.stdout.write(`setup   ${line}\n`);
  *
  * Returns only if this process should do the work itself: it already runs the pinned version, USE_INSTALLED_NODE is 1,
  * or the pinned version is not available.
+ *
+ * @param {{ isPackaged?: boolean }} [options] Packages get the download even if the same version is installed, because
+ *   an installed copy may be modified or lack its license texts.
  */
-export async function switchToPinnedNode() {
-  if (process.versions.node === pinnedNode.version || process.env.USE_INSTALLED_NODE === '1') return;
+export async function switchToPinnedNode({ isPackaged = false } = {}) {
+  if ((process.versions.node === pinnedNode.version && !isPackaged) || process.env.USE_INSTALLED_NODE === '1') return;
   const node = await providePinnedNode({ log: print });
   if (node === undefined) {
     // The lab runs setup again to build the dashboard, and that run must not repeat the download.
     process.env.USE_INSTALLED_NODE = '1';
     return;
   }
+  if (realpathSync(node) === process.execPath) return;
   // Build tools start "node" from the PATH.
   const env = { ...process.env, PATH: `${dirname(node)}${delimiter}${process.env.PATH ?? ''}` };
   // The script stays in this process group, so that Ctrl-C also reaches the installs and builds that it starts.
