@@ -169,15 +169,7 @@ export const checkVmsUnderSystemd = async ([replica, agent]: readonly [SystemdHo
     await waitForBootCount(4);
     return `shut down: ${order}; all run again`;
   });
-  await step('a killed QEMU is reported with its signal', async () => {
-    await replica.runOrThrow("systemctl kill --signal KILL 'quorate-vm-app-*'", WAIT);
-    const detail = await replica.runOrThrow(
-      'for _ in $(seq 100); do quorate vm show app | grep SIGKILL && exit; sleep 0.5; done; exit 1',
-      WAIT,
-    );
-    await quorate('vm start app');
-    return detail.trim();
-  });
+  await checkKilledQemu(replica);
   await checkStopDuringStart(replica);
   await step('uninstall the packages while an HA VM is running', async () => {
     await replica.runOrThrow('mkdir /srv/shared');
@@ -234,6 +226,17 @@ const checkIsolation = (host: SystemdHost): Promise<void> =>
       `${unit} has no limits`,
     );
     return `user ${uid}`;
+  });
+
+const checkKilledQemu = (host: SystemdHost): Promise<void> =>
+  step('a killed QEMU is reported with its signal', async () => {
+    await host.runOrThrow("systemctl kill --signal KILL 'quorate-vm-app-*'", WAIT);
+    const detail = await host.runOrThrow(
+      'for _ in $(seq 100); do quorate vm show app | grep SIGKILL && exit; sleep 0.5; done; exit 1',
+      WAIT,
+    );
+    await host.runOrThrow('quorate vm start app', WAIT);
+    return detail.trim();
   });
 
 /** A blocking unit keeps the start of every VM waiting inside systemd, as the agent's own stop does. */
