@@ -26,7 +26,7 @@ it('allows no rolling upgrade while the agent of a replica does not start', {
   await runEtcdctl(replica, 'put', keys.suspensionState, JSON.stringify(suspended));
   await poll().not.toContain('is not ready');
   await runEtcdctl(replica, 'put', keys.suspensionState, JSON.stringify(ORIGINAL_CLUSTER));
-  await poll().toContain('node agent');
+  await poll().toContain('its agent is not ready');
 
   const agent = createLocalAgent(replica.config(overrides));
   onTestFinished(agent.stop);
