@@ -47,9 +47,11 @@ Examples:
         const result = await client.request(TakeOverOutputSchema, (api, callOptions) =>
           api.cluster.takeOver.mutate({}, callOptions),
         );
+        const hold = healthChecks.find(({ code }) => code === 'CLUSTER_ON_HOLD');
+        const outcome = hold?.remedy ?? 'Jobs, schedules, alerts and uploads have resumed.';
         printResult(session, result, () =>
           result.wasSuspended
-            ? 'This cluster has taken over. Jobs, schedules, alerts and uploads have resumed.\n'
+            ? `This cluster has taken over. ${outcome}\n`
             : 'This cluster is not suspended, so nothing was changed.\n',
         );
       }),

@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { BackupPolicy } from '@quorate/core/api/backup-policy';
 import { ListDeletedSnapshotsOutputSchema } from '@quorate/core/api/backups';
+import { RestoreStatusOutputSchema } from '@quorate/core/api/restore';
 import { formatBucketLocation } from '@quorate/core/cluster-backups/snapshots/off-site-location';
 import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
@@ -200,6 +201,12 @@ describe('a replica with an object store and a ping URL', () => {
       expect(deletions()).toBe(deletedBefore);
 
       expect(await copy.call('mutation', 'cluster.takeOver', {})).toEqual({ wasSuspended: true });
+      // The state after the backup is lost, so the webhook also waits for the review.
+      await expect
+        .poll(() => copy.call('query', 'jobs.show', { id: job.id }), POLL_OPTIONS)
+        .toMatchObject({ phase: 'queued', waitsFor: expect.stringContaining('the end of the hold') });
+      const { review } = RestoreStatusOutputSchema.parse(await copy.call('query', 'restore.status'));
+      await copy.call('mutation', 'restore.accept', { id: review?.id });
       await expect.poll(phase, POLL_OPTIONS).toBe('succeeded');
       expect(requestedPaths).toContain('/hook');
       await expect.poll(codes, POLL_OPTIONS).not.toContain('CLONE_SUSPENDED');

@@ -24,7 +24,8 @@ export const TakeOverDialog = ({
     >
       <ul aria-label="What will happen" className="flex list-disc flex-col gap-1 pl-5">
         <li>
-          Queued jobs start and schedules resume. Missed scheduled runs are handled the same way as after an outage.
+          Queued jobs start and schedules resume, unless the cluster is still on hold after a restore. Missed scheduled
+          runs are handled the same way as after an outage.
         </li>
         <li>
           Outgoing requests, alerts, heartbeats and uploads to the object store resume. Uploads use a separate folder

@@ -5,6 +5,8 @@
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { describeJobWait } from '@quorate/core/descriptions/job-wait';
 import { AppError } from '@quorate/core/errors/app-error';
+import { EXTERNAL_EFFECT_KINDS } from '@quorate/core/jobs/built-in-kinds';
+import { isBuiltInKind } from '@quorate/core/jobs/job-class';
 import { isStranded } from '@quorate/core/jobs/waits-for';
 import type { ServiceContext } from '../../platform/context';
 import type { ExternalWorkers } from './external-workers/external-workers';
@@ -79,13 +81,26 @@ export const createRequireCommand =
 /** Returns the jobs service for API users. Jobs that Quorate enqueues internally bypass this wrapper. */
 export const createJobsApi = (
   jobs: JobsService,
-  { observer, pendingWork, suspension }: Pick<ServiceContext, 'observer'> & WaitReasonSources,
+  {
+    observer,
+    pendingWork,
+    restoreHold,
+    suspension,
+  }: Pick<ServiceContext, 'observer' | 'restoreHold'> & WaitReasonSources,
   { requireReplica, requireCommand, kinds, bind }: Checks,
 ): JobsService => {
-  const getWaitReason = (job: Job): string | null =>
-    job.phase === 'queued' && suspension.status().hold !== null
-      ? 'an administrator to run "quorate cluster take-over", because this cloned or restored cluster is suspended'
-      : describeJobWait(job, observer.feed.get().members, (kind) => !pendingWork.idleKinds(job.queue).includes(kind));
+  const getWaitReason = (job: Job): string | null => {
+    if (job.phase !== 'queued') return null;
+    if (suspension.status().hold !== null)
+      return 'an administrator to run "quorate cluster take-over", because this cloned or restored cluster is suspended';
+    if (restoreHold.feed.get() !== null && (EXTERNAL_EFFECT_KINDS.includes(job.kind) || !isBuiltInKind(job.kind)))
+      return 'the end of the hold after a restore (see "quorate cluster restore status")';
+    return describeJobWait(
+      job,
+      observer.feed.get().members,
+      (kind) => !pendingWork.idleKinds(job.queue).includes(kind),
+    );
+  };
   const hasNoWorker = (work: Parameters<typeof isStranded>[0], queue: string): boolean =>
     isStranded(work, { members: observer.feed.get().members, idleKinds: pendingWork.idleKinds(queue) });
   const withCurrentState = (job: Job): Job => ({

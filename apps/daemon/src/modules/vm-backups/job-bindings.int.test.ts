@@ -87,6 +87,7 @@ const startQueue = () => {
   const cluster = {
     observer: { feed: { get: () => ({ members: [] }) } },
     pendingWork: { idleKinds: () => [] },
+    restoreHold: { feed: { get: () => null } },
     suspension: { status: () => ({ hold: null }) },
   } as unknown as Parameters<typeof createJobsApi>[1];
   const checks = { requireReplica: accept, requireCommand: accept, kinds: engine.kinds, bind: factory.bind };
