@@ -4,9 +4,13 @@ import { delimiter, dirname, join } from 'node:path';
 import { capture, runInTerminal } from './exec.mjs';
 import { withSetupLock } from './lock.mjs';
 import { downloadNode, pinnedNode } from './node-release.mjs';
+import { canInstallPackages } from './optional-tools.mjs';
 import { toolsDir } from './paths.mjs';
+import { installPackages } from './system-packages.mjs';
 
 const print = (line) => process.stdout.write(`setup   ${line}\n`);
+/** The official builds link to libatomic, which a minimal system lacks. */
+const lacksLibatomic = ({ stderr }) => stderr.includes('libatomic.so');
 
 /**
  * Runs the current script again on the pinned Node.js and exits with its status. Call it before any other work.
@@ -51,9 +55,15 @@ export async function providePinnedNode({ log, dir = defaultDir(), download = do
   try {
     if (!existsSync(node)) await withSetupLock({ log, work: downloadUnlessPresent });
     // A build that cannot run here, for example on musl, is kept so that it is not downloaded again.
-    const { stdout } = await capture(node, ['--version'], { timeoutMs: 60_000 });
-    if (stdout.trim() === `v${version}`) return node;
-    log(`${node} does not run on this host`);
+    const probe = () => capture(node, ['--version'], { timeoutMs: 60_000 });
+    let result = await probe();
+    if (lacksLibatomic(result) && canInstallPackages()) {
+      await withSetupLock({ log, work: () => installPackages(['libatomic1'], { log }) });
+      result = await probe();
+    }
+    if (result.stdout.trim() === `v${version}`) return node;
+    const advice = lacksLibatomic(result) ? '. Install the package libatomic1 (libatomic on Fedora and RHEL).' : '';
+    log(`${node} does not run on this host${advice}`);
   } catch (error) {
     log(`Node.js ${version} could not be downloaded: ${error.message}`);
   }

@@ -114,6 +114,15 @@ describe('the choice of Node.js', () => {
     expect(log).toHaveBeenLastCalledWith(fallback);
   });
 
+  it('names the missing library if it may not install packages', async () => {
+    const dir = join(directory, 'without-library');
+    createInstallation(dir, '#!/bin/sh\necho "error while loading shared libraries: libatomic.so.1" >&2; exit 127\n');
+    const log = vi.fn();
+    vi.stubEnv('SKIP_SYSTEM_PACKAGES', '1');
+    await providePinnedNode({ log, dir }).finally(() => vi.unstubAllEnvs());
+    expect(log).toHaveBeenCalledWith(expect.stringContaining('Install the package libatomic1'));
+  });
+
   it('continues with the installed version if the downloaded build does not run', async () => {
     const dir = join(directory, 'broken');
     createInstallation(dir, '#!/missing/loader\n');
