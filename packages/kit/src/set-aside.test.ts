@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { restoreSetAside, setAside, setAsideFolderName } from './set-aside';
+import { chooseSetAsideFolder, restoreSetAside, setAside, setAsideFolderName } from './set-aside';
 
 let dataDir: string;
 beforeEach(async () => {
@@ -24,6 +24,16 @@ describe('setAside and restoreSetAside', () => {
     expect(await setAside(oldData(), 'a')).toEqual([]);
     expect(await readFile(join(dataDir, 'set-aside', 'a', 'etcd', 'wal'), 'utf8')).toBe('old');
     expect(await readdir(dataDir)).toEqual(['set-aside']);
+  });
+
+  it('keeps the data of two moves in the same second apart', async () => {
+    const folders = { first: '20260101T000000Z', second: '20260101T000001Z' };
+    for (const text of Object.keys(folders)) {
+      await writeData(text);
+      await setAside(oldData(), await chooseSetAsideFolder(dataDir, Date.UTC(2026, 0, 1)));
+    }
+    for (const [text, folder] of Object.entries(folders))
+      expect(await readFile(join(dataDir, 'set-aside', folder, 'etcd', 'wal'), 'utf8')).toBe(text);
   });
 
   it('finishes a move that was interrupted between two items', async () => {

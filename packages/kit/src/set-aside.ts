@@ -23,6 +23,12 @@ export type OldData = { readonly dataDir: string; readonly items: readonly strin
 export const setAsideFolderName = (nowMs: number): string =>
   new Date(nowMs).toISOString().replaceAll(/[-:]|\.\d+/g, '');
 
+/** Returns the name for `nowMs`, or for the next second that has no folder, so that older data is never overwritten. */
+export const chooseSetAsideFolder = async (dataDir: string, nowMs: number): Promise<string> => {
+  const folder = setAsideFolderName(nowMs);
+  return (await hasSetAsideData(dataDir, folder)) ? chooseSetAsideFolder(dataDir, nowMs + 1_000) : folder;
+};
+
 /**
  * Moves the items that still exist to `set-aside/<folder>` and deletes the oldest folders. Safe to repeat.
  *

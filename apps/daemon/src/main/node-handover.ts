@@ -14,7 +14,7 @@ import { AGENT_UNIT, DAEMON_UNIT, systemctl } from '@quorate/host/systemd';
 import { withTimeout } from '@quorate/kit/abort';
 import { pathExists, readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { acquireLock } from '@quorate/kit/file-lock';
-import { setAside, setAsideFolderName } from '@quorate/kit/set-aside';
+import { chooseSetAsideFolder, setAside } from '@quorate/kit/set-aside';
 import type { ReplicaPaths } from '../config/paths';
 import { listMemberFiles } from '../modules/cluster/join/install';
 import { checkRestoreTarget } from '../modules/cluster/supervisor/fresh-restore';
@@ -80,7 +80,7 @@ const setReplicaAside = async (paths: ReplicaPaths): Promise<void> => {
   await reapOrphan(paths.etcdDataDir);
   const { dataDir, items } = listMemberFiles(toInstallPaths(paths));
   // The first item is identity.json. It moves last, so that the next start continues after an interruption.
-  await setAside({ dataDir, items: items.toReversed() }, setAsideFolderName(Date.now()));
+  await setAside({ dataDir, items: items.toReversed() }, await chooseSetAsideFolder(dataDir, Date.now()));
 };
 
 /** Replaces the replica's unit with the agent's unit, now and at every boot. The function is idempotent. */

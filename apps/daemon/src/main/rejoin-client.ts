@@ -14,7 +14,7 @@ import {
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { systemClock } from '@quorate/kit/clock';
 import { acquireLock } from '@quorate/kit/file-lock';
-import { setAside, setAsideFolderName } from '@quorate/kit/set-aside';
+import { chooseSetAsideFolder, setAside } from '@quorate/kit/set-aside';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { readTrust } from '@quorate/pki/ca-trust';
 import { openReplicaClient } from '../modules/cluster/certificates/keyring';
@@ -139,8 +139,10 @@ export const scheduleRejoin = async (
     await removeJoinerState(dataDir);
     const identity = await tryReadIdentity(dataDir);
     // An unreadable identity file would prevent the next start from joining.
-    if (identity === null)
-      await setAside({ dataDir, items: [join(dataDir, 'identity.json')] }, setAsideFolderName(systemClock.now()));
+    if (identity === null) {
+      const folder = await chooseSetAsideFolder(dataDir, systemClock.now());
+      await setAside({ dataDir, items: [join(dataDir, 'identity.json')] }, folder);
+    }
     const { name: formerName } = config.etcd;
     await saveRejoinTicket(
       { dataDir, name: identity?.memberName ?? formerName, formerName, nowMs: systemClock.now() },

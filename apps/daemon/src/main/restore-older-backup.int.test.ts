@@ -20,7 +20,9 @@ const restore = async (replica: LocalReplica, snapshot: string): Promise<string>
   const { name, peer_url, client_url } = replica.config().etcd;
   const configFile = join(replica.poolsDir, 'quorate.yaml');
   await writeFile(configFile, JSON.stringify({ data_dir: replica.dataDir, etcd: { name, peer_url, client_url } }));
-  return (await runInProcess('restore', '--from', snapshot, '--force', '--take-over', '--config', configFile)).stdout;
+  const result = await runInProcess('restore', '--from', snapshot, '--force', '--take-over', '--config', configFile);
+  expect(result.code, result.stderr).toBe(0);
+  return result.stdout;
 };
 
 const getReadiness = async ({ address }: LocalReplica) => (await fetch(`http://${address}:8080/readyz`)).text();

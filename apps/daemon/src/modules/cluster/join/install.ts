@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { writeFileAtomic, writeFilesAtomic } from '@quorate/kit/atomic-file';
 import type { Failpoint } from '@quorate/kit/failpoint';
-import { restoreSetAside, setAside, setAsideFolderName } from '@quorate/kit/set-aside';
+import { chooseSetAsideFolder, restoreSetAside, setAside } from '@quorate/kit/set-aside';
 import { leafFiles } from '@quorate/pki/leaf-files';
 import { readIdentity } from '../supervisor/identity';
 import { type JoinerState, loadJoinKey, writeJoinerState } from './joiner-state';
@@ -106,7 +106,7 @@ export const installJoinResponse = async (deps: InstallDeps, state: JoinerState)
  * the old identity shows that it belongs to the same cluster.
  */
 const setOldDataAside = async (deps: InstallDeps, state: JoinerState): Promise<JoinerState> => {
-  const folder = state.setAside ?? setAsideFolderName(deps.nowMs);
+  const folder = state.setAside ?? (await chooseSetAsideFolder(deps.paths.dataDir, deps.nowMs));
   const stateWithFolder = await writeJoinerState(deps.paths.dataDir, { ...state, setAside: folder });
   const identity = await readIdentity(deps.paths.dataDir).catch(() => null);
   const keepsHistory = identity !== null && identity.clusterId === state.response?.clusterId;

@@ -23,7 +23,7 @@ import {
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Logger } from '@quorate/kit/logger';
-import { setAside, setAsideFolderName } from '@quorate/kit/set-aside';
+import { chooseSetAsideFolder, setAside, setAsideFolderName } from '@quorate/kit/set-aside';
 import { listKeyIds, readClusterKey } from '@quorate/pki/cluster-key';
 import * as z from 'zod';
 import {
@@ -157,7 +157,7 @@ export const restoreFresh = async (
       servedBy: null,
     };
     failpoint('restore:staged');
-    const folder = setAsideFolderName(deps.clock.now());
+    const folder = await chooseSetAsideFolder(paths.dataDir, deps.clock.now());
     await writeFileAtomic(
       stateFile(paths.dataDir),
       `${JSON.stringify({ v: 1, identity, folder, includesKeys: options.keys !== null } satisfies RestoreState)}\n`,
