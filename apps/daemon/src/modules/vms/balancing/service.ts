@@ -50,7 +50,7 @@ export const startBalancing = (deps: BalancingDeps) => {
       const notes = [`Migration of ${name} from ${from} to ${to}, because ${reason}.`];
       return { title: `automatic migration to ${to}`, data: { name, to, jobId: null }, notes };
     };
-    const request = { mutation: actAs('Quorate', runSignal), subject: { type: 'vm', name } } as const;
+    const request = { mutation: actAs('quorate', runSignal), subject: { type: 'vm', name } } as const;
     await balances.start(request, prepare).catch((error: unknown) => {
       if (!isAppError(error, 'OPERATION_IN_PROGRESS')) throw error;
     });
