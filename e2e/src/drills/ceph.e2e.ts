@@ -15,9 +15,10 @@ import { isAlive, sendSignal } from '../harness/processes';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { getVmDir, readConsole, typeOnConsole as type } from '../harness/tiny-console';
-import { cutPower, hasQemu, sendQmpCommand } from '../harness/vm-processes';
+import { cutPower, hasQemu, runDiskCommand, sendQmpCommand, withSpareMonitor } from '../harness/vm-processes';
 import { type NewVmSpec, TINY_GUEST } from '../harness/vm-requests';
 
+const MIB = 2 ** 20;
 const POLL = { timeout: 60_000, interval: 250 };
 /** Longer than a client that is not blocklisted needs to take over the lock of an image. */
 const LOCK_TAKEOVER_MS = 35_000;
@@ -253,6 +254,38 @@ describe.runIf(hasCeph && hasQemu())('Ceph RBD pools', { timeout: 240_000 }, () 
     for (const name of ['saved', 'restored']) await cli(`vm wait --restore ${name}`);
     await Promise.all(['saved', 'restored'].map(remove));
     await expect.poll(() => listImages('saved'), POLL).toEqual([]);
+  });
+
+  it('fails over a VM during its instant restore, and keeps both its writes and the data of the backup', async () => {
+    const original = await create('copied', { ha: true, diskSize: '64MiB' });
+    await withSpareMonitor(getVmDir(original), (run) => runDiskCommand(run, 0, 'write -q -P 7 1M 63M'));
+    await type(original, 'CW', 'disk 1');
+    await cli('vm stop copied');
+    await cli('backup create copied --node b --pool local --no-verify');
+    const [backup] = ListVmBackupsOutputSchema.parse(await replica().query('vmBackups.list', {})).backups;
+    // At this rate, the copy would take more than two minutes.
+    await ceph.run('rbd', 'config', 'pool', 'set', ceph.pool, 'rbd_qos_write_bps_limit', '500000');
+    await cli(`restore ${backup?.id} --in-place --start --yes`);
+    const oldPid = await waitForPid('copied', 'a');
+    await type(oldPid, 'DCCW', 'disk 1\r\ncount 1\r\ncount 2\r\ndisk 2');
+
+    const thawNode = freezeNode([oldPid]);
+    const pid = await waitForPid('copied', 'b');
+    await type(pid, 'DCCCW', 'disk 2\r\ncount 1\r\ncount 2\r\ncount 3\r\ndisk 3');
+    expect((await listImages('copied')).join()).toContain('.quorate-incomplete-');
+    await ceph.run('rbd', 'config', 'pool', 'remove', ceph.pool, 'rbd_qos_write_bps_limit');
+    await thawNode();
+    await cli('vm wait --restore copied');
+    await type(pid, 'D', 'disk 3');
+    await expect.poll(() => listImages('copied'), POLL).toHaveLength(1);
+    const file = path.join(getCluster().dir, 'copied.raw');
+    await ceph.run('rbd', 'export', '--no-progress', `${ceph.pool}/${(await listImages('copied'))[0]}`, file);
+    expect(
+      readFileSync(file)
+        .subarray(MIB)
+        .equals(Buffer.alloc(63 * MIB, 7)),
+    ).toBe(true);
+    await remove('copied');
   });
 
   it('key: a VM starts after a reboot of its node while no replica runs', async () => {
