@@ -49,6 +49,7 @@ export const describeJob = (job: Job, mayCancel: boolean): Task => {
     ...(state === 'running' && { detail: describeActiveJob(job), percent: job.progress?.percent ?? null }),
     failure: state === 'failed' ? failure : null,
     canCancel: mayCancel && job.isCancelable && !isJobSettled(job.phase),
+    startedBy: job.createdBy,
     startedAt: job.createdAt,
     endedAt: job.endedAt,
   };
@@ -69,7 +70,7 @@ export const describeVmChange = ({ id, name, kind, isFailed, percent, detail }: 
   };
 };
 
-/** The kinds of task that leave no job, by the event that records their success. */
+/** The kinds of task that usually leave no job, by the event that records their success. */
 export const VM_CHANGE_EVENTS: Partial<Record<EventType, string>> = {
   'vm.started': 'vm.start',
   'vm.stopped': 'vm.stop',
@@ -89,6 +90,13 @@ export const describeEndedVmChange = ({ id, type, subject, at }: QuorateEvent): 
     state: 'succeeded',
     endedAt: at,
   };
+};
+
+/** Returns true if a job has recorded the event of an ended change, as the job of a failover does. */
+export const isPartOfJob = ({ kind, subject, endedAt }: Task, job: Task): boolean => {
+  const atMs = Date.parse(endedAt ?? '');
+  const isWithin = Date.parse(job.startedAt ?? '') <= atMs && (job.endedAt === null || atMs <= Date.parse(job.endedAt));
+  return isWithin && job.kind === kind && job.subject?.name === subject?.name;
 };
 
 const RESTORE_STATES: Partial<Record<RestoreStatus['phase'], TaskState>> = { done: 'succeeded', aborted: 'failed' };

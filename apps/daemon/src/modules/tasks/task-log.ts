@@ -15,7 +15,14 @@ import { createOwnerLookup } from '../../platform/rpc/project-access';
 import { includesOwner } from '../../platform/rpc/project-scope';
 import type { ApiServices } from '../../platform/rpc/services';
 import { createJobOwnerLookup, type JobContext, requireReadJobs } from '../jobs/queue/job-permissions';
-import { describeEndedVmChange, describeJob, describeRestore, describeVmChange, VM_CHANGE_EVENTS } from './describe';
+import {
+  describeEndedVmChange,
+  describeJob,
+  describeRestore,
+  describeVmChange,
+  isPartOfJob,
+  VM_CHANGE_EVENTS,
+} from './describe';
 
 type TaskContext = JobContext & { readonly projects: NonNullable<Parameters<ApiServices['vms']['summary']>[1]> };
 
@@ -87,7 +94,8 @@ export const listTasks = async (
     listVmChanges(ctx, signal),
     succeededJobs ? listEndedVmChanges(ctx, signal) : [],
   ]);
-  const items = arrange([...local, ...operations, ...jobs.items, ...changes.items, ...endedChanges]);
+  const withoutJob = endedChanges.filter((change) => !jobs.items.some((job) => isPartOfJob(change, job)));
+  const items = arrange([...local, ...operations, ...jobs.items, ...changes.items, ...withoutJob]);
   return { items, isPartial: jobs.isPartial || changes.isPartial };
 };
 

@@ -79,7 +79,8 @@ const TaskTable = ({ tasks, onOpen }: { readonly tasks: readonly Task[]; readonl
       {
         header: 'Details',
         truncate: 'normal',
-        cell: (task) => (isTaskOpen(task) || isFailed(task) ? capitalizeSentence(describeTaskProgress(task)) : ''),
+        cell: (task) =>
+          isTaskOpen(task) || isFailed(task) ? capitalizeSentence(describeTaskProgress(task)) : task.notes[0],
       },
       { header: 'User', truncate: 'narrow', cell: ({ startedBy }) => startedBy },
       {
