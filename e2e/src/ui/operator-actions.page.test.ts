@@ -86,7 +86,7 @@ test.describe('an operator', () => {
     await expect(migrations).toHaveText([/web1 from host-0 to host-1.*live/]);
     await page.getByRole('checkbox', { name: /restarted or paused/ }).check();
     await expect(migrations).toHaveCount(2);
-    await expect(page.getByText('Quorate balances HA VMs automatically. It is waiting')).toBeVisible();
+    await expect(page.getByText('has lasted five minutes. It is waiting')).toBeVisible();
     await expectAccessibleAndResponsive(page, 'rebalance');
     expect(inputs).toEqual([]);
     await button(page, 'Migrate 2 VMs').click();

@@ -33,6 +33,9 @@ scenario('a returning host gets its share of idle VMs, one at a time and without
   repair();
   await cluster.untilHealthy();
   await untilNoIncidents(cluster);
+  const { items } = await cluster.api.tasks.list.query({ succeededJobs: true });
+  const starters = items.flatMap(({ kind, startedBy }) => (kind === 'vm.start' ? [startedBy] : []));
+  assert.deepEqual(starters, ['quorate', 'quorate'], 'the task log lists each failover once');
   const bootCounts = guests.map(({ bootCount }) => bootCount);
   await sleep(8 * MINUTE);
   assert.deepEqual(countVms(), [3, 3, 0]);
@@ -41,7 +44,10 @@ scenario('a returning host gets its share of idle VMs, one at a time and without
   const [second, first, ...others] = await listMoves(cluster);
   assert.deepEqual([others, guests.map(({ bootCount }) => bootCount)], [[], bootCounts]);
   assert.ok(Date.parse(second?.startedAt ?? '') - Date.parse(first?.endedAt ?? '') >= MINUTE);
-  assert.match(first?.notes.join() ?? '', /to host-2, because host-\d has 192.* of memory allocated/);
+  assert.match(
+    first?.notes.join() ?? '',
+    /to balance the hosts, because host-\d has 192.* of memory allocated, and host-2/,
+  );
 
   await cluster.api.ha.suspend.mutate({});
   assert.equal(await findObstacle(cluster), 'HA is suspended');

@@ -66,7 +66,7 @@ export const formatRebalancePlan = (plan: PlanRebalanceOutput, display: DisplayO
   );
   const causes = plan.migrations.map(({ name, reason }) => `${name}: ${sanitizeLine(reason)}\n`).join('');
   const sections =
-    causes === '' ? ['No migration would improve the placement of the VMs.\n'] : [migrations, causes, nodes];
+    causes === '' ? ['No migration would improve the placement at the current load.\n'] : [migrations, causes, nodes];
   const reasons = formatReasons(plan.migrations.map((migration) => ({ ...migration, reason: migration.methodReason })));
   if (reasons !== '') sections.push(reasons);
   if (plan.skipped.length > 0)

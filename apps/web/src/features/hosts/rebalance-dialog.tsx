@@ -86,7 +86,7 @@ export const RebalanceDialog = ({ onClose }: { readonly onClose: () => void }) =
 const RebalancePlan = ({ plan }: { readonly plan: PlanRebalanceOutput }) => (
   <>
     {plan.migrations.length === 0 ? (
-      <Notice tone="neutral" role="status" title="No migration would improve the placement of the VMs." />
+      <Notice tone="neutral" role="status" title="No migration would improve the placement at the current load." />
     ) : (
       <ul aria-label="Migrations" className="flex flex-col gap-2">
         {plan.migrations.map(({ name, from, to, reason, method, methodReason }) => (

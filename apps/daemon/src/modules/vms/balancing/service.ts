@@ -47,7 +47,7 @@ export const startBalancing = (deps: BalancingDeps) => {
       // The start compares one key with all other starts, so two leaders cannot both pass this check.
       if ((await operations.listRecords(runSignal)).some(isTaskOpen))
         throw new AppError('OPERATION_IN_PROGRESS', { message: 'another operation has started' });
-      const notes = [`Migration of ${name} from ${from} to ${to}, because ${reason}.`];
+      const notes = [`Migration from ${from} to balance the hosts, because ${reason}.`];
       return { title: `automatic migration to ${to}`, data: { name, to, jobId: null }, notes };
     };
     const request = { mutation: actAs('quorate', runSignal), subject: { type: 'vm', name } } as const;
@@ -92,8 +92,9 @@ const findObstacle = async (deps: BalancingDeps, records: readonly OperationReco
   if (getSuspensionId(state) !== null) return 'HA is suspended';
   if (listFailures(deps, records, AFTER_FAILURE_MS.cluster).length > 0)
     return 'an automatic migration has failed or was canceled in the last hour';
-  const recent = (await deps.nodes(signal)).find(({ since }) => deps.clock.now() - Date.parse(since) < MIN_UPTIME_MS);
-  return recent === undefined ? null : `host ${recent.name} has started or stopped in the last five minutes`;
+  const [latest] = (await deps.nodes(signal)).toSorted((a, b) => Date.parse(b.since) - Date.parse(a.since));
+  const isRecent = latest !== undefined && deps.clock.now() - Date.parse(latest.since) < MIN_UPTIME_MS;
+  return isRecent ? `host ${latest.name} has started or stopped in the last five minutes` : null;
 };
 
 const plan = async (deps: BalancingDeps, signal: AbortSignal): ReturnType<RoundDeps['plan']> => {
