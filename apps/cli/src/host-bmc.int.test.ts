@@ -7,6 +7,7 @@ it('adds, tests, uses and deletes a BMC, and never prints its password', async (
   const set = 'host bmc set host-0 --protocol ipmi --address 10.2.0.10 --username admin --password-stdin';
   expect((await quorate(set, { input: 'wrong' })).err).toContain('BMC_FAILED');
   expect(await outputOf('host bmc show host-0')).toBe('host-0 has no BMC.\n');
+  expect((await quorate('host power unknown')).err).toMatch(/NOT_FOUND(?!.*BMC)/s);
   expect(await outputOf(set, { input: 'a BMC password' })).toMatch(/10\.2\.0\.10:623.*Identity +verified/s);
   expect(await jsonOf('host bmc set host-0 --auto-power-cycle on')).toMatchObject({ autoPowerCycle: true });
   expect(await outputOf('host bmc test host-0 -o json')).not.toMatch(/password|ciphertext/);

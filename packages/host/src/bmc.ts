@@ -87,7 +87,9 @@ const readRedfishSystems = async (login: BmcLogin, { signal }: BmcCall): Promise
     const { status, json } = await requestJson({ method: 'GET', url, headers, tls, signal }).catch((error: unknown) => {
       signal.throwIfAborted();
       const { data, message } = toAppError(error);
-      if (data.reason !== 'tls' || insecure) throw toFailure(login, 'did not respond, or rejected the login', message);
+      // Some BMCs reject a login with an HTML page.
+      if (data.reason === 'not-json') throw toFailure(login, 'rejected the login, or does not speak Redfish', '');
+      if (data.reason !== 'tls' || insecure) throw toFailure(login, 'did not respond', message);
       throw new AppError('BMC_FAILED', {
         message: `the TLS certificate of the BMC at ${host} is not trusted`,
         hint: 'Add its CA to the trusted CAs of every control plane host, or accept any certificate (--insecure on).',

@@ -34,7 +34,10 @@ export const createBmcs = (context: BmcsContext, { readRecords }: Pick<Inventory
   const getOrThrow = async (name: string, signal: AbortSignal): Promise<BmcRecord> => {
     const record = await get(name, signal);
     if (record !== null) return record;
-    throw new AppError('NOT_FOUND', { message: `${name} has no BMC`, hint: `Run "quorate host bmc set ${name}".` });
+    throw new AppError('NOT_FOUND', {
+      message: `${name} has no BMC`,
+      hint: `To add one, run "quorate host bmc set ${name}".`,
+    });
   };
   const readHostIds = async (signal: AbortSignal): Promise<HostIds> => {
     const current = [...(await readRecords(signal)).values()].filter(({ leftAtMs }) => leftAtMs === undefined);

@@ -42,7 +42,10 @@ export const startBmcService = (deps: BmcDeps & Hold) => {
       const record = await bmcs.get(name, signal);
       return { name, bmc: record && describeBmc(record) };
     },
-    getPower: async (name: string, signal: AbortSignal) => ({ name, power: await bmcs.getPower(name, signal) }),
+    getPower: async (name: string, signal: AbortSignal) => {
+      findHost(await listHosts(signal), name);
+      return { name, power: await bmcs.getPower(name, signal) };
+    },
     /** Tests a new login before it is stored. Also throws `INVALID_INPUT`. */
     set: async (input: SetBmcInput, { audit, signal }: AuditedMutationContext): Promise<Bmc> => {
       const decide = async (current: BmcRecord | null) => ({
@@ -55,6 +58,7 @@ export const startBmcService = (deps: BmcDeps & Hold) => {
     },
     /** Repeats the daily check now. A failed test is a result. */
     test: async (name: string, { audit, signal }: AuditedMutationContext): Promise<Bmc> => {
+      findHost(await listHosts(signal), name);
       await check(deps, await bmcs.getOrThrow(name, signal), signal);
       audit.change({ target: name });
       return describeBmc(await bmcs.getOrThrow(name, signal));
@@ -109,7 +113,10 @@ const buildRecord = async (
   if (tested === null) throw invalidInput('the password is required for a new BMC, and when its connection changes');
   const autoPowerCycle = input.autoPowerCycle ?? current?.autoPowerCycle ?? false;
   if (autoPowerCycle && !tested.isVerified)
-    throw invalidInput(`automatic power cycles require a BMC that is verified to belong to ${name}`);
+    throw new AppError('INVALID_INPUT', {
+      message: `automatic power cycles require a BMC that is verified to belong to ${name}`,
+      hint: `Leave them off, or enter the password again while ${name} is running to repeat the verification.`,
+    });
   return { ...current, ...connection, ...tested, v: 1, name, autoPowerCycle };
 };
 
