@@ -15,6 +15,10 @@ type Observation = GuestProcess & {
 };
 
 const SAMPLE_INTERVAL_MS = 100;
+/** The flags are defined in Linux's `include/linux/sched.h`. */
+const PF_EXITING = 0x4;
+const PF_SIGNALED = 0x400;
+const SIGKILL_MASK = 1 << 8;
 
 /** Returns null if the process has exited. */
 const readProc = (read: () => string): string | null => {
@@ -23,6 +27,14 @@ const readProc = (read: () => string): string | null => {
   } catch {
     return null;
   }
+};
+
+/** A killed process leaves the state "T" while it exits, but runs no guest code. The fields are in proc_pid_stat(5). */
+const parseState = (stat: string): 'gone' | 'paused' | 'running' => {
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const getField = (number: number) => Number(fields[number - 3]);
+  if (getField(9) & (PF_EXITING | PF_SIGNALED) || getField(31) & SIGKILL_MASK) return 'gone';
+  return fields[0] === 'T' ? 'paused' : 'running';
 };
 
 /** Lists the processes of all VMs on the hosts, sorted by the VM's name. */
@@ -49,9 +61,9 @@ export const watchGuestProcesses = (hosts: readonly SystemdHost[]) => {
     const nowMs = performance.now();
     for (const observation of observations) {
       const stat = readProc(() => readFileSync(`/proc/${observation.pid}/stat`, 'utf8'));
-      const state = stat?.[stat.lastIndexOf(')') + 2] ?? 'Z';
-      if (state === 'T') observation.pausedMs += nowMs - sampledAtMs;
-      else if (state !== 'Z') observation.ranAtMs = nowMs;
+      const state = stat === null ? 'gone' : parseState(stat);
+      if (state === 'paused') observation.pausedMs += nowMs - sampledAtMs;
+      if (state === 'running') observation.ranAtMs = nowMs;
     }
     sampledAtMs = nowMs;
   };

@@ -173,7 +173,7 @@ const failOver = async (fault: Fault, { hasLeaders = true } = {}): Promise<strin
   expect(writes.list(victim.writer).filter(({ boot, seenAtMs }) => boot === oldBoot && seenAtMs > linuxAtMs)).toEqual(
     [],
   );
-  if (fault.isSilent) expect(old.find(({ vm }) => vm === getTinyVm(victim))?.ranAtMs).toBeLessThan(tinyAtMs);
+  if (fault.isSilent) expect(old.filter(({ ranAtMs }) => ranAtMs >= tinyAtMs)).toEqual([]);
   return (
     `the tiny guest wrote again after ${formatSeconds(tinyAtMs - sinceMs)}, and the Linux guest after ` +
     `${formatSeconds(linuxAtMs - sinceMs)}. The old guests ran last after ` +
