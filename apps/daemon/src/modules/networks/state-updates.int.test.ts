@@ -38,7 +38,8 @@ const warn = vi.fn();
 const untilServing = vi.fn(async (): Promise<void> => undefined);
 /** Runs before the watch of replica r0 delivers events. */
 const beforeEvents = vi.fn(async (): Promise<void> => undefined);
-const sleep = vi.fn(systemClock.sleep);
+/** Runs when a timer of a replica expires, and can hold the timer back. */
+const afterSleep = vi.fn(async (): Promise<void> => undefined);
 const revoked: string[] = [];
 const closers: (() => Promise<void>)[] = [];
 let server: ServiceEtcd;
@@ -62,7 +63,7 @@ const startReplica = (name: string) => {
   };
   const context = {
     ...background,
-    clock: { ...systemClock, sleep },
+    clock: { ...systemClock, sleep: (ms: number, abort: AbortSignal) => systemClock.sleep(ms, abort).then(afterSleep) },
     clusterId: 'test',
     generation: 1,
     config: ConfigSchema.parse({}),
@@ -181,20 +182,18 @@ it('sends only the difference, and only to the nodes that have the network', asy
 
 it('combines the announcements of new VMs, but not a removal or the request of a node', async () => {
   const pause = createLatch<void>();
-  // Only the pause between two announcements is this short.
-  sleep.mockImplementation((ms, sleepSignal) => (ms < 10 ? pause.wait(signal) : systemClock.sleep(ms, sleepSignal)));
-  onTestFinished(() => {
-    pause.resolve();
-    sleep.mockImplementation(systemClock.sleep);
-  });
+  // Besides the end of the pause between two announcements, a periodic report or a retry would send the new VMs.
+  afterSleep.mockImplementation(() => pause.wait(signal));
+  onTestFinished(() => pause.resolve());
   const listNew = () =>
     a
       .list('member')
       .flatMap(({ vm }) => (/^vm-9[5-8]$/.test(vm) ? vm : []))
       .sort();
   const getUnconfirmed = async () => (await replica.enforcement.compare(signal)).findNetworkLag('default', 'a');
+  // This VM starts a pause, unless that of the previous test still lasts.
   await write(putVm(95));
-  await expect.poll(listNew, POLL).toEqual(['vm-95']);
+  await a.refresh('default');
   await expect.poll(getUnconfirmed, POLL).toBeNull();
   await write(putVm(96));
   await c.refresh();
