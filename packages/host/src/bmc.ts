@@ -92,7 +92,7 @@ const readRedfishSystems = async (login: BmcLogin, { signal }: BmcCall): Promise
       if (data.reason !== 'tls' || insecure) throw toFailure(login, 'did not respond', message);
       throw new AppError('BMC_FAILED', {
         message: `the TLS certificate of the BMC at ${host} is not trusted`,
-        hint: 'Add its CA to the trusted CAs of every control plane host, or accept any certificate (--insecure on).',
+        hint: 'Add its CA to the trusted CAs of every control plane host, or let Quorate accept any certificate from this BMC.',
       });
     });
     const parsed = schema.safeParse(json);
