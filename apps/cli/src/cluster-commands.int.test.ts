@@ -40,6 +40,20 @@ describe('quorate cluster status', () => {
   });
 });
 
+describe('quorate cluster take-over', () => {
+  it('says that jobs have resumed only if the cluster is not on hold', async () => {
+    expect(await outputOf('cluster take-over')).toBe('This cluster is not suspended, so nothing was changed.\n');
+    await getCluster().patch('cluster.takeOver', () => ({ wasSuspended: true }));
+    expect(await outputOf('cluster take-over')).toMatch(/^This cluster has taken over\. Jobs.* have resumed/);
+    const texts = { title: '', impact: '', evidence: '', remedy: 'Accept the review.', subject: null };
+    await getCluster().patch('cluster.status', async (real) => ({
+      ...(await real()),
+      healthChecks: [{ code: 'CLUSTER_ON_HOLD', severity: 'warning', ...texts }],
+    }));
+    expect(await outputOf('cluster take-over')).toBe('This cluster has taken over. Accept the review.\n');
+  });
+});
+
 describe('quorate cluster member', () => {
   it('lists the members as JSON, as YAML, and in a table that fits the terminal', async () => {
     const members = await jsonOf('cluster member list');
