@@ -105,14 +105,15 @@ const useOtherHosts = async ({ peer, witness }: Roles): Promise<void> => {
   await quorate(`vm delete ${name} --yes`);
 };
 
+/** The storage needs five minutes to accept a port again. A link comes last, because only the next test waits for it. */
 const LINK_FAULTS: Record<string, Fault> = {
+  'a host without its storage link': onStoragePort(''),
+  'a port that loses packets': onStoragePort(LOSS),
   'a link that is down on both networks': onLink('both'),
   'a storage link that is down in one direction': onLink('storage', { isOneWay: true }),
   'a management link that is down': onLink('management'),
   'a link that loses packets': onLink('storage', { condition: LOSS }),
   'a link that drops large frames': onLink('storage', { condition: LARGE_FRAMES }),
-  'a host without its storage link': onStoragePort(''),
-  'a port that loses packets': onStoragePort(LOSS),
 };
 
 const HOST_FAULTS: Record<string, Fault> = {
