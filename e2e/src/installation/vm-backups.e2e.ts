@@ -129,10 +129,10 @@ const checkInstantRestore = (cluster: Cluster, { id }: VmBackup): Promise<void> 
 
 const checkFileRestore = async ({ replica, agent, quorate }: Cluster, { id }: VmBackup): Promise<void> => {
   const listFiles = () => replica.run(`quorate backup files list ${id} /disk1 --all`, APPLIANCE_WAIT);
-  const missingMessage = 'does not have libguestfs (install it with "apt install --no-install-recommends libguestfs0")';
+  const missingMessage = 'file restore requires libguestfs, which is not installed';
   await step('file restore names the missing package', async () => {
     const { code, stderr } = await listFiles();
-    expect(stderr.replaceAll(/\s+/g, ' ')).toContain(missingMessage);
+    expect(stderr.replaceAll(/\s+/g, ' ')).toMatch(new RegExp(`${missingMessage}.*apt-get install .*libguestfs0`));
     return `exit status ${code}`;
   });
   await step('the running agent finds libguestfs, builds the appliance, and serves a file', async () => {
