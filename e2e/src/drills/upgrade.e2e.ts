@@ -56,8 +56,8 @@ describe('upgrading three replicas', () => {
       cluster.replica(0).quorate(['cluster', 'rotate', '--ca', '--yes', '--no-wait']),
       cluster.replica(0).quorate(['cluster', 'restore', 'apply', '--dry-run', path.basename(snapshot)]),
     ]);
-    expect(rotation.stderr).toContain('an upgrade is in progress');
-    expect(`${restore.stdout}${restore.stderr}`).toContain('an upgrade is in progress');
+    expect(rotation.stderr).toContain('started the upgrade of 3 hosts');
+    expect(`${restore.stdout}${restore.stderr}`).toContain('started the upgrade of 3 hosts');
     await superviseUpgrade(cluster);
     await waitForVersion(cluster, 'quorateVersion', NEXT_VERSION);
     for (const minor of ['3.6', '3.7'] as const) {
