@@ -178,11 +178,12 @@ describe('servers that were installed from the image', { timeout: 3 * TIMEOUT_MS
     await press('Remove old host');
     await join(blank);
     await press('Done');
-    await press('Finish…');
+    const panel = page.getByRole('region', { name: 'New host host-2' });
+    await panel.getByRole('button', { name: 'Finish…' }).click();
     await saveScreenshot(page, 'journey-finish');
     await press('Finish replacement');
     await page.getByRole('alertdialog').waitFor({ state: 'hidden' });
-    await page.getByRole('region', { name: 'Replacement of host-2' }).waitFor({ state: 'hidden' });
+    await panel.waitFor({ state: 'hidden' });
     await waitForConsole(blank, /Dashboard: https:\/\/10\.0\.0\.12:.*This host: host-2 \(voter and node\)/s);
     await waitForNodes(3);
 
