@@ -206,8 +206,10 @@ const fillPool = async (): Promise<string> => {
   await quorate('storage repair --release-reserve');
   await quorate('vm delete filler --yes');
   await expect.poll(listChecks, POLL).not.toContain('STORAGE_FULL');
-  await expect.poll(listChecks, POLL).not.toContain('STORAGE_NEARLY_FULL');
+  const listTitles = async () => (await cluster.api.readCluster()).healthChecks.map(({ title }) => title);
+  await expect.poll(listTitles, POLL).toContain('The reserve of replicated storage is released.');
   await quorate('storage repair --restore-reserve');
+  await expect.poll(listChecks, POLL).not.toContain('STORAGE_NEARLY_FULL');
   expect((await cluster.api.readStorage()).capacity?.isReserveReleased).toBe(false);
   return problems[0]?.remedy ?? '';
 };
