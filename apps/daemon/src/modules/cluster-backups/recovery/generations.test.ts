@@ -215,8 +215,9 @@ it.each([
     peers: { peer: { ...peer, describe } },
     others: { other },
   });
-  // A new report starts a check, and the announcements of a check come before its requests.
-  describe.mockClear();
+  // The first check starts before the quorum is known, so it announces nothing. A report that arrives after its request
+  // starts another check, whose announcements come before its requests.
+  await expect.poll(() => describe).toHaveBeenCalled();
   rejoined.reportNewerGeneration({ ...LATER, generation: 3 });
   await expect.poll(() => describe.mock.calls.some(([{ evidence }]) => evidence?.reports.length === 1)).toBe(true);
   expect(
