@@ -174,7 +174,7 @@ describe.runIf(hasQemu())('the replacement of a host', { timeout: 400_000 }, () 
     await powerOff(victim);
     await waitForPlan(name);
     // The leader removes the old host.
-    await first().quorate(['cluster', 'leader', '--transfer', coordinator.name]);
+    await quorate('cluster', 'leader', '--transfer', coordinator.name, '--yes');
     await expect.poll(async () => (await getMember(coordinator.name))?.isLeader, POLL_OPTIONS).toBe(true);
     await expect.poll(() => coordinator.query('hostReplacements.plan', { name }), POLL_OPTIONS).toBeDefined();
     await expect(coordinator.mutate('hostReplacements.start', { name, confirm: name })).rejects.toThrow();
