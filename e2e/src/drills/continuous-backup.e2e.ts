@@ -95,7 +95,8 @@ describe('continuous backup', () => {
     const uploader = voters().find((replica) => replica.name === name);
     const otherVoter = voters().find((replica) => replica.name !== name);
     // Test the worst case, in which the uploading replica is also the leader.
-    await uploader?.quorate(['cluster', 'leader', '--transfer', uploader.name, '--yes']);
+    const transfer = await uploader?.quorate(['cluster', 'leader', '--transfer', uploader.name, '--yes']);
+    expect(transfer).toMatchObject({ code: 0 });
     await uploader?.killAll();
     const killedAtMs = Date.now();
     await expect
