@@ -1,21 +1,26 @@
 /**
  * Backs up, prunes and restores through a proxy that responds to some requests itself. The store is Ceph's gateway, the
- * key has only the published policy, and the backup settings are the defaults.
+ * key has only the published policy, and the cluster is a new lab with default settings.
  */
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { DeleteObjectCommand, ListObjectsV2Command } from '@aws-sdk/client-s3';
+import { createQueue, createQuorateClient, createWorker } from '@quorate/client/package-entry';
 import { JobSchema } from '@quorate/core/api/jobs';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
 import { afterAll, describe, expect, it } from 'vitest';
+import { readApiToken } from '../harness/administrator';
 import { type CephGateway, hasCephGateway, startCephGateway } from '../harness/ceph-gateway';
-import { addLinuxImage, hasLinuxImage, openGuestShell } from '../harness/linux-guests';
-import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
+import { hasLinuxImage, openGuestShell } from '../harness/linux-guests';
+import { createVmHelpers } from '../harness/node-host';
 import { expectSuccess } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
-import { hasQemu } from '../harness/vm-processes';
+import { cutPower, hasQemu } from '../harness/vm-processes';
+import { bringUp } from '../lab/bring-up';
+import { enableLabNodes, provisionVmResources } from '../lab/lab-vms';
+import { createProgress } from '../lab/progress';
 import { acceptRestore } from './restore-helpers';
 
 const BLOCK = 228;
@@ -23,20 +28,20 @@ const POLL = { timeout: 120_000, interval: 500 };
 const Bucket = 'drill';
 /** The file needs a multipart upload. */
 const NOTES = randomBytes(10 * 2 ** 20);
-/** The job of the drill calls a server on loopback. */
-const config = { hasAutomaticBackups: true, workers: { http_allow_local: true } };
+/** The replicas with a lower index form the lab. This one replaces them after the site is lost. */
+const SPARE = 3;
+const config = { hasAutomaticBackups: true };
 
 describe.runIf(hasQemu() && hasLinuxImage() && hasCephGateway())('a faulty proxy', { timeout: 300_000 }, () => {
-  const getCluster = useCluster('faulty-proxy', { count: 2, founders: 1, block: BLOCK, story: true, config });
-  const hosts = createNodeHosts();
+  const getCluster = useCluster('faulty-proxy', { count: SPARE + 1, block: BLOCK, story: true, config });
   let gateway: CephGateway;
-  let oldNode: NodeHost;
   let isSiteLost = false;
   let jobId = '';
   let guestChecksum = '';
-  afterAll(() => hosts.close().finally(() => gateway?.close()));
+  afterAll(() => gateway?.close());
 
-  const replica = () => getCluster().replica(isSiteLost ? 1 : 0);
+  const replica = () => getCluster().replica(isSiteLost ? SPARE : 0);
+  const listLabReplicas = () => getCluster().replicas.slice(0, SPARE);
   const helpers = () => createVmHelpers(replica());
   const localPath = (...names: string[]) => path.join(getCluster().dir, ...names);
   const tryCli = (args: string) =>
@@ -58,7 +63,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && hasCephGateway())('a faulty proxy
   const getDiskPath = async (name: string): Promise<string> => {
     const { node, disks } = await helpers().vmStatus(name);
     const { pool = '', volume = '' } = disks[0] ?? {};
-    return localPath(pool === 'local' ? `${node}/node/pools/local` : pool, volume);
+    return localPath(pool === 'local' ? `${node}/data/node/pools/local` : pool, volume);
   };
   const expectOriginalDisk = async (name: string): Promise<void> => {
     await runCli(`vm wait --restore ${name}`);
@@ -79,16 +84,22 @@ describe.runIf(hasQemu() && hasLinuxImage() && hasCephGateway())('a faulty proxy
   const purge = async (): Promise<string> =>
     JSON.parse(await runDaemonCli('backup purge --vms --confirm purge --json')).pruneJobs[0];
 
-  it('joins a host and runs a job', async () => {
+  it('joins the hosts and runs a job', async () => {
     gateway = await startCephGateway({ dir: localPath('gateway'), address: `127.0.${BLOCK}.2` });
     await gateway.createBucket(Bucket);
     await gateway.grant(Bucket, ['Bucket', 'Objects']);
-    await getCluster().bootstrap();
-    oldNode = await hosts.add(getCluster(), 'old');
-    await helpers().waitForNodeState('old', 'ready');
-    const payload = JSON.stringify({ url: gateway.access.endpoint, method: 'GET' });
-    jobId = (await runCli(`job enqueue http.request --payload ${payload}`)).split(' ')[0] ?? '';
-    await runCli(`job wait ${jobId}`);
+    const cluster = { ...getCluster(), replicas: listLabReplicas() };
+    const progress = createProgress(() => {}, { color: false });
+    await enableLabNodes(getCluster(), progress);
+    await bringUp({ cluster, progress });
+    await provisionVmResources(cluster, Promise.resolve(null), new AbortController().signal);
+
+    const client = createQuorateClient({ endpoints: [replica().publicUrl], credentials: readApiToken(replica()) });
+    const reports = createQueue(client, { kind: 'report.make' });
+    const worker = createWorker(reports, async () => 'made');
+    const job = await reports.enqueue({});
+    jobId = job.id;
+    expect(await job.waitForResult().finally(() => worker.close())).toBe('made');
   });
 
   it('protects a Linux VM while the proxy responds to some requests', async () => {
@@ -101,9 +112,6 @@ describe.runIf(hasQemu() && hasLinuxImage() && hasCephGateway())('a faulty proxy
     );
     writeFileSync(localPath('notes'), NOTES);
     await runCli(`file put ${localPath('notes')}`);
-    mkdirSync(localPath('shared'));
-    await helpers().createSharedPool('shared', { path: localPath('shared'), nodes: ['old'] });
-    await addLinuxImage(replica());
     await runCli('vm create web --image tiny-linux --memory 128M --network none --pool shared');
     const guest = openGuestShell(getCluster().dir, 'web');
     await guest.signIn();
@@ -160,12 +168,12 @@ describe.runIf(hasQemu() && hasLinuxImage() && hasCephGateway())('a faulty proxy
     await runCli('cluster backup create --wait');
     const [{ name }] = JSON.parse(await runCli('cluster backup list --json')).snapshots;
     await expect.poll(() => listObjects(new RegExp(`${name}$`)), POLL).toHaveLength(1);
-    await Promise.all([replica().killAll(), oldNode.kill()]);
-    replica().wipe();
-    for (const dir of ['old', 'shared']) rmSync(localPath(dir), { recursive: true });
+    await Promise.all(listLabReplicas().map(({ killAll }) => killAll()));
+    await cutPower(getCluster().dir);
+    for (const { wipe } of listLabReplicas()) wipe();
+    rmSync(localPath('shared'), { recursive: true });
     isSiteLost = true;
 
-    replica().ensureConfig();
     const { endpoint, accessKeyId, secretAccessKey } = gateway.access;
     const s3 = { endpoint, bucket: Bucket, prefix: 'prod/', access_key_id: accessKeyId };
     const settings = Object.entries({ ...s3, secret_access_key: secretAccessKey })
@@ -177,8 +185,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && hasCephGateway())('a faulty proxy
     replica().start();
     await replica().waitReady();
     await acceptRestore(replica());
-    await hosts.add({ ...getCluster(), replica }, 'new');
-    await helpers().waitForNodeState('new', 'ready');
+    await helpers().waitForNodeState(replica().name, 'ready');
     await runCli('cluster site restore --yes --fallback-pool local');
     await expectOriginalDisk('web');
     expect(await getJob(jobId)).toMatchObject({ phase: 'succeeded' });
