@@ -253,7 +253,7 @@ export const useBackupFaults = (clusterName: string, block: number) => {
     await getCluster().bootstrap();
     await addNodes();
     for (const { name } of [source(), destination()]) await vms().waitForNodeState(name, 'ready');
-    // The destination stores the repository and runs its prunes. The source is not trusted, so it can only append.
+    // The destination stores the repository and runs its prunes. The source is not trusted, so it uses the relay.
     await vms().trustNodes([destination().name]);
     mkdirSync(getPoolDir());
     state.isMounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=2g', 'tmpfs', getPoolDir()]).status === 0;

@@ -182,7 +182,7 @@ const hasMarks = (marks: Marks, { offset, sizeBytes }: Part): boolean =>
   marks === null || marks.subarray(offset / CHUNK_BYTES, countChunks(offset + sizeBytes)).includes(1);
 
 /** Marks each chunk that overlaps an extent, or all chunks if `extents` is undefined. */
-const markChunks = async (
+export const markChunks = async (
   extents: Iterable<Extent> | AsyncIterable<Extent> | undefined,
   sizeBytes: number,
 ): Promise<Marks> => {

@@ -1,6 +1,6 @@
 /** Gives QEMU random access to the files of a backup, for verification, instant restore and file restore. */
 import type { BackupFile } from '@quorate/core/vm-backups/backup-calls';
-import type { RepositoryAccess } from '@quorate/core/vm-backups/repository-calls';
+import type { BackupAccess } from '@quorate/core/vm-backups/repository-calls';
 import { type NbdExport, startNbdServer } from '@quorate/qemu/backup/nbd-server';
 import type { SnapshotReader, StoredDisk } from '@quorate/restic/snapshot-reader';
 import type { BackupContext } from './deps';
@@ -17,7 +17,7 @@ type ReadOptions = {
   readonly readSignal: AbortSignal;
 };
 type ServeRequest = {
-  readonly repository: RepositoryAccess;
+  readonly repository: BackupAccess;
   readonly snapshotId: string;
   readonly treeId?: string | undefined;
   readonly files: readonly BackupFile[];

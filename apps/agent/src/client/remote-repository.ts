@@ -1,13 +1,17 @@
 import type { Duplex } from 'node:stream';
 import { finished as untilClosed } from 'node:stream/promises';
 import { AppError } from '@quorate/core/errors/app-error';
-import { type RepositoryDestination, repositoryStreams } from '@quorate/core/vm-backups/repository-calls';
+import {
+  type BackupAccess,
+  type RepositoryDestination,
+  repositoryStreams,
+} from '@quorate/core/vm-backups/repository-calls';
 import { raceAbort, untilAborted } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import type * as z from 'zod';
 import type { NodeLinks } from './links';
-import { withLastingChannel } from './node-channel';
+import { withLastingChannel, withNodeChannel } from './node-channel';
 
 type GrantInput = z.input<typeof repositoryStreams.grant.input>;
 type RepositoryGrant = Omit<GrantInput, 'id'> & {
@@ -17,7 +21,31 @@ type RepositoryGrant = Omit<GrantInput, 'id'> & {
   readonly log?: (text: string, stream: 'note') => void;
 };
 
+type Relay = Omit<RepositoryGrant, keyof GrantInput> &
+  Omit<z.input<typeof repositoryStreams.relay.input>, 'id'> & { readonly location: string };
+
 const RENEW_DELAY_MS = 1_000;
+
+/** Describes a repository that the host `server` stores or reaches. The text also identifies a node's dirty bitmaps. */
+export const describeServedRepository = (destination: GrantInput['destination'], server: string): string =>
+  destination.kind === 'pool' ? `in storage pool ${destination.pool.name} on host ${server}` : 'in the object store';
+
+/**
+ * Has the trusted host `server` do one task in a repository for the node `client`, while `use` runs. `use` receives the
+ * access to send to the client, which contains no secret. The task fails if either host restarts.
+ *
+ * @throws AppError The errors of `withNodeChannel` and of `use`.
+ */
+export const withRelay = <T>(
+  links: NodeLinks,
+  { repository, task, location, ...channel }: Relay,
+  use: (access: BackupAccess) => Promise<T>,
+): Promise<T> => {
+  const grant = { ...channel, stream: repositoryStreams.relay, input: { id: randomHex(16), repository, task } };
+  return withNodeChannel(links, grant, ({ id }) =>
+    use({ destination: { kind: 'node', channel: id, location }, password: null }),
+  );
+};
 
 /**
  * Gives the node `client` access to one repository of the host `server` while `use` runs, or until the signal aborts.
@@ -33,8 +61,7 @@ export const withRemoteRepository = async <T>(
 ): Promise<T> => {
   const { client, server } = channel;
   if (client === server) return use(destination);
-  const location =
-    destination.kind === 'pool' ? `in storage pool ${destination.pool.name} on host ${server}` : 'in the object store';
+  const location = describeServedRepository(destination, server);
   const id = randomHex(16);
   const finished = new AbortController();
   const signal = AbortSignal.any([channel.signal, finished.signal]);

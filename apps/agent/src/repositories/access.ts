@@ -10,7 +10,7 @@ import type { Repository } from '@quorate/restic/repository';
 import type { AgentContext } from '../context';
 import { type DestinationDeps, openDestination } from './destinations';
 
-type WithRepository = <T>(
+export type WithRepository = <T>(
   access: RepositoryAccess,
   signal: AbortSignal,
   use: (repository: Repository) => Promise<T>,

@@ -15,19 +15,18 @@ import { DIRECT } from '@quorate/kit/proxy-settings';
 import { listIds } from '@quorate/restic/backend';
 import { checkRepository, copySnapshot, pruneRepository, requireRestic } from '@quorate/restic/commands';
 import { createIndexCache } from '@quorate/restic/index-cache';
-import { type OutageListener, withOutageRetries } from '@quorate/restic/outage-retry';
 import { initRepository, openRepository, type Repository, requireRepository } from '@quorate/restic/repository';
-import { openSnapshotReader, type SnapshotReader } from '@quorate/restic/snapshot-reader';
-import type { SnapshotWriter } from '@quorate/restic/snapshot-writer';
-import { findSnapshots, forgetSnapshots, type SnapshotReference } from '@quorate/restic/snapshots';
+import { findSnapshots, forgetSnapshots } from '@quorate/restic/snapshots';
 import { removeUnusedPacks } from '@quorate/restic/unused-packs';
-import { writeSnapshot } from '@quorate/restic/write-snapshot';
 import type { AgentContext } from '../context';
 import { registerObjectStream } from '../pools/remote-object';
 import { registerAccessCalls, registerGrants } from './access';
 import { type DestinationDeps, listSiblings, type OpenBackend, openDestination } from './destinations';
+import { registerRelay } from './relay/server';
 import { registerRepairCalls } from './repair-calls';
+import { createSnapshotIo } from './snapshot-io';
 
+export type Repositories = ReturnType<typeof createRepositoryService>;
 type RepositoryContext = Pick<
   AgentContext,
   'channels' | 'clock' | 'dir' | 'etcdDir' | 'handle' | 'searchPath' | 'serve' | 'signal'
@@ -37,8 +36,6 @@ type WithBackend = <T>(
   signal: AbortSignal,
   use: (backend: OpenBackend) => Promise<T>,
 ) => Promise<T>;
-type WriteAccess = RepositoryAccess & { readonly onOutage?: OutageListener };
-export type Repositories = ReturnType<typeof createRepositoryService>;
 
 /** A page of side files ends at this size, so that the response fits into one frame of the link. */
 const SIDE_FILE_PAGE_BYTES = 2 ** 19;
@@ -107,33 +104,9 @@ export const createRepositoryService = (
       ),
     ),
   );
-  return {
-    /** Locks the repository, reads its index, and calls `use` to write one snapshot. See `writeSnapshot`. */
-    write: <T>(access: WriteAccess, signal: AbortSignal, use: (writer: SnapshotWriter) => Promise<T>) =>
-      withRepository(access, signal, (opened) =>
-        withOutageRetries(opened, access.onOutage, (repository) => writeSnapshot(repository, use)),
-      ),
-    /** Opens a snapshot for random access until `signal` aborts. The caller must close it. See `openSnapshotReader`. */
-    openSnapshot: (access: RepositoryAccess, snapshot: SnapshotReference, signal: AbortSignal) =>
-      openSnapshot({ ...deps, indexCache }, { access, snapshot }, signal),
-  };
-};
-
-const openSnapshot = async (
-  deps: DestinationDeps & Pick<Repository, 'indexCache'>,
-  { access, snapshot }: { readonly access: RepositoryAccess; readonly snapshot: SnapshotReference },
-  signal: AbortSignal,
-): Promise<SnapshotReader> => {
-  const { clock, indexCache } = deps;
-  const backend = await openDestination(deps, access.destination, signal);
-  try {
-    const repository = await openRepository({ backend, password: access.password, clock, signal, indexCache });
-    const reader = await openSnapshotReader(repository, snapshot);
-    return { ...reader, close: () => reader.close().finally(backend.close) };
-  } catch (error) {
-    backend.close?.();
-    throw error;
-  }
+  const repositories = createSnapshotIo({ ...deps, indexCache }, withRepository);
+  registerRelay(context, repositories);
+  return repositories;
 };
 
 const registerInit = ({ clock, handle }: RepositoryContext, withBackend: WithBackend): void =>

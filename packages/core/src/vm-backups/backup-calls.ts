@@ -8,7 +8,7 @@ import * as z from 'zod';
 import { nodeCall } from '../nodes/link';
 import { GuestDiskSchema, MAX_DISKS, SlottedDiskSchema, VmIdSchema, VmSpecSchema, VolumeSchema } from '../vms/vm';
 import { VM_SETTING_FIELDS } from '../vms/vm-settings';
-import { PackIdsSchema, RepositoryAccessSchema, ResticIdSchema } from './repository-calls';
+import { BackupAccessSchema, PackIdsSchema, ResticIdSchema } from './repository-calls';
 
 /** The maximum number of characters of console output that a boot test returns. */
 export const MAX_BOOT_TEST_OUTPUT_CHARS = 1_000;
@@ -40,7 +40,7 @@ export const VerificationOutcomeSchema = z.enum(['passed', 'failed', 'inconclusi
 export type VerificationOutcome = z.infer<typeof VerificationOutcomeSchema>;
 
 const SnapshotInputSchema = z.object({
-  repository: RepositoryAccessSchema,
+  repository: BackupAccessSchema,
   snapshotId: ResticIdSchema,
   /** The signed hash of the content. A snapshot with another hash counts as corrupt. */
   treeId: ResticIdSchema.optional(),
@@ -74,7 +74,7 @@ export const backupCalls = {
     'backup.create',
     z.object({
       id: VmIdSchema,
-      repository: RepositoryAccessSchema,
+      repository: BackupAccessSchema,
       /** The slots of the attached disks that the manifest describes. */
       slots: z.array(SlottedDiskSchema.shape.slot).max(MAX_DISKS),
       /** Those of `slots` whose disks are neither read nor stored. */

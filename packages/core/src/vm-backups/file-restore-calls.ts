@@ -7,7 +7,7 @@ import { nodeCall, nodeStream } from '../nodes/link';
 import { MAX_DISKS, SectorFormatSchema } from '../vms/vm';
 import { BackupFileSchema } from './backup-calls';
 import { GuestListingSchema, GuestPageSchema, GuestPathSchema } from './guest-files';
-import { RepositoryAccessSchema, ResticIdSchema } from './repository-calls';
+import { BackupAccessSchema, ResticIdSchema } from './repository-calls';
 
 const session = z.uuid();
 
@@ -23,7 +23,7 @@ export const fileRestoreCalls = {
       session,
       project: z.string().max(64),
       maxProjectSessions: z.number().int().min(0),
-      repository: RepositoryAccessSchema,
+      repository: BackupAccessSchema,
       snapshotId: ResticIdSchema,
       treeId: ResticIdSchema.optional(),
       disks: z.array(BackupFileSchema.extend({ sectorFormat: SectorFormatSchema.optional() })).max(MAX_DISKS),

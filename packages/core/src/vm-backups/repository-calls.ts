@@ -50,11 +50,17 @@ export const repositoryPasswordContext = (project: string): string => `vm-backup
 /** Returns the encryption context of the bucket settings that a repository's record retains for instant restores. */
 export const retainedBucketContext = (repositoryId: string): string => `vm-backup-bucket/${repositoryId}`;
 
+/** Another node serves the repository through a channel. `location` describes the repository in messages. */
+const NodeDestinationSchema = z.object({
+  kind: z.literal('node'),
+  channel: ChannelIdSchema,
+  location: z.string().max(300),
+});
+
 /** Where a repository is stored, as seen from the node that receives the call. */
 export const RepositoryDestinationSchema = z.discriminatedUnion('kind', [
   PoolDestinationSchema,
-  /** Another node serves the repository through a channel. `location` describes the repository in messages. */
-  z.object({ kind: z.literal('node'), channel: ChannelIdSchema, location: z.string().max(300) }),
+  NodeDestinationSchema,
   S3DestinationSchema,
 ]);
 export type RepositoryDestination = z.infer<typeof RepositoryDestinationSchema>;
@@ -68,6 +74,37 @@ export const RepositoryAccessSchema = z.object({
   password: PasswordSchema,
 });
 export type RepositoryAccess = z.infer<typeof RepositoryAccessSchema>;
+
+/**
+ * What a node gets to write or read one backup. An untrusted node gets no password, but a channel for the stream
+ * `repository.relay`.
+ */
+export const BackupAccessSchema = z.union([
+  RepositoryAccessSchema,
+  z.object({ destination: NodeDestinationSchema, password: z.null() }),
+]);
+export type BackupAccess = z.infer<typeof BackupAccessSchema>;
+
+const SnapshotReferenceSchema = z.object({ snapshotId: ResticIdSchema, treeId: ResticIdSchema });
+
+/** The only thing that an untrusted node can do with a repository. A replica decides it. */
+const RelayTaskSchema = z.discriminatedUnion('kind', [
+  z.object({
+    kind: z.literal('read'),
+    snapshot: SnapshotReferenceSchema,
+    /** A verification skips the data that the snapshot shares with this one. */
+    verified: SnapshotReferenceSchema.optional(),
+  }),
+  z.object({
+    kind: z.literal('write'),
+    /** The VM's own snapshots, from which the new snapshot may take unchanged data. */
+    parentIds: z.array(ResticIdSchema).max(REPOSITORY_PAGE_SIZE),
+    /** Limits the memory that the node can make the trusted host use for the chunk lists of a disk. */
+    maxFileBytes: z.number(),
+    metadata: z.object({ hostname: z.string(), tags: z.array(z.string()), timeMs: z.number(), readData: z.boolean() }),
+  }),
+]);
+export type RelayTask = z.infer<typeof RelayTaskSchema>;
 
 const ResticSnapshotSchema = z.object({
   id: ResticIdSchema,
@@ -112,7 +149,7 @@ export const repositoryStreams = {
   /**
    * Permits connections to a repository for as long as this stream is open. The client can read and lock the
    * repository, and with `append` also add snapshots. It cannot change or remove anything but its own locks, and has no
-   * access to side files. `admin` allows everything, and is only for trusted hosts.
+   * access to side files. `admin` allows everything. Only trusted hosts get a grant.
    */
   grant: nodeStream(
     'repository.grant',
@@ -123,6 +160,14 @@ export const repositoryStreams = {
   ),
   /** One HTTP connection with restic's REST protocol, under an open grant. */
   rest: nodeStream('repository.rest', GrantIdSchema),
+  /**
+   * One connection of an untrusted node, for which this host reads or writes one snapshot. Only the content of that
+   * snapshot's files passes through the stream. All connections of a task have the same `id`.
+   */
+  relay: nodeStream(
+    'repository.relay',
+    GrantIdSchema.extend({ repository: RepositoryAccessSchema, task: RelayTaskSchema }),
+  ),
 };
 
 export const repositoryCalls = {

@@ -45,14 +45,9 @@ import {
   updateBackupRecord,
   withBackupInUse,
 } from './maintenance';
+import { planWriteTask, withNodeAccess, withTrustedAccess } from './node-access';
 import { countLeftoverData, getRotationCredit, requireBackupShare, sumSizes } from './pool-share';
-import {
-  locateRepository,
-  type OpenRepository,
-  openRepository,
-  prepareRepository,
-  withNodeAccess,
-} from './repositories';
+import { locateRepository, type OpenRepository, openRepository, prepareRepository } from './repositories';
 import { getOwnerTag } from './repository-jobs';
 import { sortBackupFiles } from './restore';
 import { planRetentionLock } from './retention';
@@ -233,13 +228,16 @@ const createBackup = async (
     isFull: request.full || (await hasLatestBackupFailed(deps, request, signal)),
   };
   const writeSnapshot: NewBackup['writeSnapshot'] = async ({ readData }) => {
+    const { tags, timeMs, isFull } = input;
+    const metadata = { hostname: spec.name, tags, timeMs, readData: readData || isFull };
+    const task = await planWriteTask(deps, { spec, repositoryId: repository.id, metadata }, signal);
     const { wasRunning, ...content } = await withNodeAccess(
       deps,
-      { repository, node, permission: 'append', run, vmId: spec.id },
+      { repository, node, task, run, vmId: spec.id },
       (access, accessSignal) =>
         deps.links.call(
           { node, call: backupCalls.create },
-          { ...input, repository: access, readData: readData || input.isFull },
+          { ...input, repository: access, readData: metadata.readData },
           { signal: accessSignal, onProgress },
         ),
     );
@@ -336,12 +334,15 @@ export const runCopyJob = async (deps: BackupsDeps, request: CopyVmBackupInput, 
   const { node, access: to } = repository;
   const writeSnapshot: NewBackup['writeSnapshot'] = async ({ readData }) => {
     onProgress({ percent: null, message: `copying the backup to ${describeLocation(target.place)}` });
-    const copy = await withNodeAccess(deps, { repository: source, node, permission: 'read', run }, (from, useSignal) =>
-      deps.links.call(
-        { node, call: repositoryCalls.copy },
-        { from, to, snapshotId: content.snapshotId, readData },
-        { signal: useSignal, onProgress },
-      ),
+    const copy = await withTrustedAccess(
+      deps,
+      { repository: source, node, permission: 'read', run },
+      (from, useSignal) =>
+        deps.links.call(
+          { node, call: repositoryCalls.copy },
+          { from, to, snapshotId: content.snapshotId, readData },
+          { signal: useSignal, onProgress },
+        ),
     );
     if (copy.treeId === content.treeId) return { vm, wasRunning, content: { ...content, snapshotId: copy.id } };
     throw new AppError('REPOSITORY_CORRUPT', {

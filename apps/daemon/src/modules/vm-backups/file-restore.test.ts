@@ -2,6 +2,7 @@
 import { addAbortSignal, PassThrough, Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { AppError } from '@quorate/core/errors/app-error';
+import { channelStreams } from '@quorate/core/nodes/channel-calls';
 import { fileRestoreCalls } from '@quorate/core/vm-backups/file-restore-calls';
 import { createLatch } from '@quorate/kit/abort';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
@@ -11,6 +12,7 @@ import { createVmBackupFiles } from './file-restore';
 import * as repositories from './repositories';
 import { createBackupRecord } from './testing/backup-record';
 import { createFakeCaches, type FakeCluster } from './testing/fake-caches';
+import { THIS_REPLICA } from './trusted-hosts/choose-host';
 
 // Test files share their modules, so `vi.mock` would depend on the order of the files.
 beforeEach(() => {
@@ -28,7 +30,11 @@ const record = createBackupRecord(1);
 const FILE = { id: record.id, path: '/disk0p1/note' };
 const PAGE = { ...FILE, limit: 1 };
 const LISTING = { kind: 'file', files: [{ sizeBytes: 4 }] };
-const REPOSITORY = { destination: { kind: 'pool' }, directNodes: ['other', 'own', 'replica'] };
+const REPOSITORY = {
+  destination: { kind: 'pool', pool: { name: 'backups' } },
+  directNodes: ['other', 'own', 'replica'],
+  node: THIS_REPLICA,
+};
 
 /** The node `replica` is trusted, `own` has the VM, and `other` may not read the backup. */
 const setUp = (cluster: Partial<FakeCluster> = {}) => {
@@ -36,16 +42,19 @@ const setUp = (cluster: Partial<FakeCluster> = {}) => {
   const start = vi.fn(async (_node: string, _signal: AbortSignal) => new PassThrough());
   const list = vi.fn(async () => LISTING);
   const read = vi.fn(() => Readable.from([Buffer.from('text')]));
-  const open = async (to: { node: string; stream: unknown }, _input: unknown, openSignal: AbortSignal) =>
-    to.stream === fileRestoreCalls.session ? start(to.node, openSignal) : addAbortSignal(openSignal, read());
+  const open = async (to: { node: string; stream: unknown }, _input: unknown, openSignal: AbortSignal) => {
+    if (to.stream === channelStreams.server || to.stream === channelStreams.client) return new PassThrough();
+    return to.stream === fileRestoreCalls.session ? start(to.node, openSignal) : addAbortSignal(openSignal, read());
+  };
+  const call = async (to: { call: unknown }) => (to.call === fileRestoreCalls.list ? list() : {});
   const deps = {
     signal,
-    clock: { monotonic: () => 0 },
+    clock: { monotonic: () => 0, sleep: (_ms: number, sleepSignal: AbortSignal) => createLatch().wait(sleepSignal) },
     store: { get: async () => ({ value: record }) },
     ...caches,
     clusterKey: () => ({ cipher: { decrypt: (text: string) => text } }),
     repositories: { get: async () => ({ value: { project: 'default', password: 'secret' } }) },
-    links: { open, call: list },
+    links: { open, call },
   } as unknown as BackupsDeps;
   const files = createVmBackupFiles(deps);
   const download = async () => String(await buffer((await files.open(FILE, signal)).content));

@@ -18,8 +18,9 @@ import type { StoredVmBackup } from '../resources/definitions/vm-backup';
 import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
 import { findCompleteBackup } from './maintenance';
+import { withNodeAccess } from './node-access';
 import { listReaderNodes } from './reader-nodes';
-import { type OpenRepository, openRepository, withNodeAccess } from './repositories';
+import { type OpenRepository, openRepository } from './repositories';
 
 type Session = {
   readonly node: string;
@@ -93,13 +94,14 @@ const runSession = async (deps: BackupsDeps, record: StoredVmBackup, onReady: (s
   const maxProjectSessions = project === DEFAULT_PROJECT ? 4 : 2;
   const request = { project, maxProjectSessions, snapshotId, treeId, disks };
   const run = { signal, log: (line: string) => deps.logger.debug({ backup: record.id, line }, 'file restore') };
+  const task = { kind: 'read', snapshot: { snapshotId, treeId } } as const;
   const errors: unknown[] = [];
   for (const node of await listNodes(deps, record, repository)) {
     const idle = new AbortController();
     const message = `host ${node} did not open the backup in time`;
     const idleTimer = setTimeout(() => idle.abort(new AppError('NODE_UNREACHABLE', { message })), MAX_IDLE_MS).unref();
     try {
-      const grant = { repository, node, permission: 'read', run, readerOf: record.vm } as const;
+      const grant = { repository, node, task, run, readerOf: record.vm } as const;
       return await withNodeAccess(deps, grant, async (access, accessSignal) => {
         const session = randomUUID();
         const input = { ...request, session, repository: access };

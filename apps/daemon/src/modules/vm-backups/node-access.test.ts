@@ -7,8 +7,9 @@ import { describe, expect, it, vi } from 'vitest';
 import type { StoredVmBackup } from '../resources/definitions/vm-backup';
 import { watchVmOnNode } from './access-watch';
 import type { BackupsDeps } from './deps';
+import { planWriteTask, withNodeAccess } from './node-access';
 import { listReaderNodes } from './reader-nodes';
-import { type OpenRepository, withNodeAccess } from './repositories';
+import type { OpenRepository } from './repositories';
 import { createRepositoryLinks } from './repository-links';
 import { createFakeCaches } from './testing/fake-caches';
 import { THIS_REPLICA } from './trusted-hosts/choose-host';
@@ -19,6 +20,7 @@ const password = 'p'.repeat(64);
 const pool = { name: 'local', type: 'dir', path: null } as const;
 const destination = { kind: 'pool', pool, name: 'default', storageNode: 'storage' } as const;
 const repository = { destination, password, repositoryId: 'id' };
+const task = { kind: 'read', snapshot: { snapshotId: 'a'.repeat(64), treeId: 'b'.repeat(64) } } as const;
 const LOST_ACCESS = { code: 'CONFLICT', data: { isFinal: false } };
 
 /** Returns the links, and everything that was sent to each node. */
@@ -109,7 +111,7 @@ describe('the access to a repository in a bucket', () => {
       links: { open, call: async () => ({}) },
     } as unknown as BackupsDeps;
     const opened = { destination: { kind: 's3' }, node: 'other', directNodes: ['other'] } as unknown as OpenRepository;
-    const request = { repository: opened, node, permission: 'read', run: { signal, log: vi.fn() } } as const;
+    const request = { repository: opened, node, task, run: { signal, log: vi.fn() } } as const;
     const use = vi.fn((_access: unknown, useSignal: AbortSignal) => createLatch().wait(useSignal));
     return { change, open, use, result: withNodeAccess(deps, request, use) };
   };
@@ -129,6 +131,56 @@ describe('the access to a repository in a bucket', () => {
   });
 });
 
+describe('a node that is not trusted', () => {
+  /** Runs a task on the node `own`, and returns everything that was sent to each host. */
+  const runTask = async (opened: Partial<OpenRepository>, quorateVersion = '0.7.0') => {
+    const { links, sent } = createLinks();
+    const { deps: caches } = createFakeCaches();
+    const deps = {
+      ...caches,
+      nodeCache: { ...caches.nodeCache, get: (name: string) => ({ ...caches.nodeCache.get(name), quorateVersion }) },
+      clock: { sleep: (_ms: number, sleepSignal: AbortSignal) => createLatch().wait(sleepSignal) },
+      clusterKey: () => ({ cipher: { decrypt: (text: string) => text } }),
+      repositories: { get: async () => ({ value: { project: 'shop', password } }) },
+      links,
+    } as unknown as BackupsDeps;
+    const run = { signal, log: vi.fn() };
+    const request = { repository: { node: 'replica', ...opened } as OpenRepository, node: 'own', task, run };
+    return { access: await withNodeAccess(deps, request, async (access) => access), sent };
+  };
+  const inPool = { kind: 'pool', pool, name: 'default' } as const;
+
+  it.each<[string, object]>([
+    ['the object store', { destination: { kind: 's3', secretAccessKey: password }, directNodes: ['replica'] }],
+    ['the pool of a trusted host', { destination: inPool, directNodes: ['replica'] }],
+    ['a pool that it shares', { destination: inPool, directNodes: ['own', 'replica'] }],
+    ['its own pool', { destination: { ...inPool, storageNode: 'own' }, directNodes: ['own'] }],
+  ])('gets no secret of a repository in %s', async (_title, opened) => {
+    const { access, sent } = await runTask(opened);
+    expect(access).toMatchObject({ destination: { kind: 'node' }, password: null });
+    expect(`${sent['own']}${JSON.stringify(access)}`).not.toContain(password);
+    expect(sent['replica']).toContain(JSON.stringify(task));
+  });
+
+  it('gets no access by reporting an older version', async () => {
+    const running = runTask({ destination: inPool, directNodes: ['replica'] }, '0.6.0');
+    await expect(running).rejects.toMatchObject({ ...LOST_ACCESS, message: expect.stringContaining('own runs 0.6.0') });
+  });
+
+  it("can build only on its VM's complete backups in the same repository", async () => {
+    const entries = [
+      { snapshotId: 'kept', phase: 'kept', repository: 'id' },
+      { snapshotId: 'claimed', phase: 'creating', repository: 'id' },
+      { snapshotId: 'copy', phase: 'kept', repository: 'other' },
+    ].map((entry, index) => ({ ...entry, name: entry.snapshotId, fence: String(index), takenAtMs: index }));
+    const listSeries = vi.fn(async () => entries);
+    const request = { spec: { id: 'vm', project: 'shop', disks: [] }, repositoryId: 'id' };
+    const planned = await planWriteTask({ index: { listSeries } } as never, request as never, signal);
+    expect(listSeries).toHaveBeenCalledWith({ vmId: 'vm', project: 'shop' }, signal);
+    expect(planned.parentIds).toEqual(['kept']);
+  });
+});
+
 describe("a node's access for a backup", () => {
   it('gets the current password if the record has an outdated one', async () => {
     const value = { project: 'shop', password: 'old' };
@@ -137,12 +189,13 @@ describe("a node's access for a backup", () => {
       return { snapshots: [], next: null };
     };
     const deps = {
+      ...createFakeCaches().deps,
       clusterKey: () => ({ cipher: { decrypt: (text: string) => text } }),
       repositories: { get: async () => ({ value }) },
       links: { call: correctRecord },
     } as unknown as BackupsDeps;
-    const opened = { destination, directNodes: ['n1'] } as unknown as OpenRepository;
-    const request = { repository: opened, node: 'n1', permission: 'read', run: { signal, log: vi.fn() } } as const;
+    const opened = { destination, directNodes: ['replica'] } as unknown as OpenRepository;
+    const request = { repository: opened, node: 'replica', task, run: { signal, log: vi.fn() } } as const;
     const accepted = await withNodeAccess(deps, request, async (access) => {
       if (access.password === 'new') return access.password;
       throw new AppError('REPOSITORY_PASSWORD_INVALID', { message: 'the password is wrong' });

@@ -1,4 +1,4 @@
-/** Decides which nodes may verify or browse a backup. Such a node can read every backup in the repository. */
+/** Decides which nodes may verify or browse a backup. Such a node can read the content of that backup. */
 import { isInService, type NodeInfo } from '@quorate/core/nodes/node';
 import { isTrustedNode } from '@quorate/core/nodes/node-trust';
 import type { StoredVmBackup } from '../resources/definitions/vm-backup';

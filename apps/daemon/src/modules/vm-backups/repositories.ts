@@ -1,19 +1,15 @@
 /** Finds, creates and opens the restic repositories. There is one for each project, location and lineage. */
 import { createHash, randomBytes } from 'node:crypto';
-import { withRemoteRepository } from '@quorate/agent/client/remote-repository';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { AppError } from '@quorate/core/errors/app-error';
 import { isTrustedNode } from '@quorate/core/nodes/node-trust';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import {
-  type RepositoryAccess,
   type RepositoryDestination,
   type ResticSnapshot,
   repositoryCalls,
   type S3Destination,
 } from '@quorate/core/vm-backups/repository-calls';
-import type { JobRun } from '../jobs/job-kind';
 import type { RepositoryRecord } from '../resources/definitions/vm-backup';
-import { removeStaleLocksFor, watchReader, watchTrust, watchVmOnNode } from './access-watch';
 import type { BackupsDeps } from './deps';
 import {
   claimLocation,
@@ -24,7 +20,6 @@ import {
   noAccessError,
 } from './locations';
 import { decryptPassword, encryptPassword, getPasswordFileName, PASSWORD_PREFIX } from './manifest';
-import type { BackedUpVm } from './reader-nodes';
 import { chooseTrustedHost } from './trusted-hosts/choose-host';
 
 export type RepositoryAddress = Pick<RepositoryRecord, 'lineage' | 'place' | 'project'>;
@@ -40,7 +35,7 @@ export type LocatedRepository = RepositoryAddress & {
   /** The trusted host that runs the calls on the repository. It is a node or `THIS_REPLICA`. */
   readonly node: string;
 };
-/** The access for a trusted host. Any other node gets its access from `withNodeAccess`. */
+/** The access for a trusted host. The node of a backup gets its access from `node-access.ts`. */
 export type TrustedAccess = Pick<LocatedRepository, 'destination'> & {
   readonly password: string;
   readonly repositoryId: string;
@@ -311,66 +306,4 @@ export const storePasswordFile = async (deps: BackupsDeps, repository: OpenRepos
   const text = encryptPassword(access.password, key);
   await deps.links.call({ node, call: repositoryCalls.writeSideFile }, { destination, name, text }, { signal });
   return name;
-};
-
-type NodeAccess = {
-  readonly repository: OpenRepository;
-  readonly node: string;
-  /** What `node` may do, unless it is one of the repository's `directNodes`. */
-  readonly permission: 'read' | 'append';
-  readonly run: Pick<JobRun, 'log' | 'signal'>;
-  /** The ID of a VM on `node`. The access ends early if the node loses this VM. */
-  readonly vmId?: string;
-  /** The VM whose backup `node` verifies or browses. The access ends early if the node may no longer do that. */
-  readonly readerOf?: BackedUpVm;
-};
-
-/**
- * Runs `use` with the access for a call to `node`. Unless that node has the repository's pool or is trusted with the
- * bucket, it gets a connection to another host that enforces `permission`, and that closes when `use` ends.
- *
- * @param use - It must observe its signal. It runs again if the password was outdated.
- * @throws AppError A retryable `CONFLICT` if the node loses its reason for the access, or if the host that uses the
- *   bucket's key loses its trust. Either can have happened since the repository was opened.
- */
-export const withNodeAccess = async <T>(
-  deps: BackupsDeps,
-  { repository, node, permission, run, vmId, readerOf }: NodeAccess,
-  use: (access: RepositoryAccess, signal: AbortSignal) => Promise<T>,
-): Promise<T> => {
-  const { storageNode: server = repository.node, ...destination } = repository.destination;
-  const ended = new AbortController();
-  const signal = AbortSignal.any([run.signal, ended.signal]);
-  const readPassword = async () => getPassword(deps, await getRepository(deps, repository.id, signal));
-  const useDestination = async (reachable: RepositoryDestination): Promise<T> => {
-    // The password may have changed while the job was waiting.
-    const password = await readPassword();
-    try {
-      return await use({ destination: reachable, password }, signal);
-    } catch (error) {
-      if (!isAppError(error, 'REPOSITORY_PASSWORD_INVALID')) throw error;
-      // A cluster restore can return an old password, which any call on the trusted host corrects in the record.
-      await listSnapshots(deps, repository, signal);
-      const current = await readPassword();
-      if (current === password) throw error;
-      return use({ destination: reachable, password: current }, signal);
-    }
-  };
-  try {
-    const isDirect = repository.directNodes.includes(node);
-    if (vmId !== undefined) watchVmOnNode(deps, { vmId, node }, ended);
-    if (readerOf !== undefined) watchReader(deps, { vm: readerOf, node }, ended);
-    if (destination.kind === 's3') watchTrust(deps, isDirect ? node : server, ended);
-    ended.signal.throwIfAborted();
-    if (isDirect) return await useDestination(destination);
-    removeStaleLocksFor(deps, repository, signal);
-    const route = { client: node, server, destination, permission, signal, log: run.log };
-    return await withRemoteRepository(deps.links, route, useDestination);
-  } catch (error) {
-    // The errors that follow from the end of the access say nothing about the repository.
-    if (!run.signal.aborted) ended.signal.throwIfAborted();
-    throw error;
-  } finally {
-    ended.abort();
-  }
 };

@@ -13,7 +13,8 @@ import { type BackupDevices, getExcludedSlots, listSavedDisks } from '../resourc
 import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
 import { backupNotFoundError, findCompleteBackup, findOwner, withBackupInUse } from './maintenance';
-import { openRepository, withNodeAccess } from './repositories';
+import { withNodeAccess } from './node-access';
+import { openRepository } from './repositories';
 import { openRetainedRepository, renewRetainedBucket, retainBucket } from './retained-bucket';
 
 type DiskRestore = {
@@ -118,7 +119,8 @@ export const createRestoreOperations = (deps: BackupsDeps) => ({
         { call: backupCalls.prepareRestore, files: deferred },
         { call: backupCalls.restore, files: files.filter((file) => !deferred.includes(file)) },
       ].filter((step) => step.files.length > 0);
-      await withNodeAccess(deps, { repository, node, permission: 'read', run }, async (access, useSignal) => {
+      const task = { kind: 'read', snapshot: { snapshotId, treeId } } as const;
+      await withNodeAccess(deps, { repository, node, task, run }, async (access, useSignal) => {
         const snapshot = { repository: access, snapshotId, treeId };
         const options = { signal: useSignal, onProgress };
         for (const step of steps)
@@ -147,7 +149,8 @@ export const createRestoreOperations = (deps: BackupsDeps) => ({
     );
     const run = { signal, log: (text: string) => deps.logger.debug({ backup, text }, 'instant restore') };
     deps.failpoint('restore-copy.copying');
-    await withNodeAccess(deps, { repository, node, permission: 'read', run, vmId: target.id }, (access, useSignal) => {
+    const task = { kind: 'read', snapshot: { snapshotId, treeId } } as const;
+    await withNodeAccess(deps, { repository, node, task, run, vmId: target.id }, (access, useSignal) => {
       const input = { ...target, repository: access, snapshotId, treeId };
       return deps.links.call({ node, call: backupCalls.copyRestore }, input, { signal: useSignal });
     }).catch(async (error: unknown) => {

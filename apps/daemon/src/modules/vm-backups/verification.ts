@@ -16,8 +16,9 @@ import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
 import { getPool } from './locations';
 import { findCompleteBackup, findOwner, updateBackupRecord, withBackupInUse } from './maintenance';
+import { withNodeAccess } from './node-access';
 import { listReaderNodes } from './reader-nodes';
-import { type OpenRepository, openRepository, withNodeAccess } from './repositories';
+import { type OpenRepository, openRepository } from './repositories';
 
 type Subject = { readonly record: StoredVmBackup; readonly repository: OpenRepository };
 /** With the scope `new`, the data that an earlier verification has read is not read again. */
@@ -70,20 +71,17 @@ const runBootTest = async (
   const { place: pool } = await getPool(deps, LOCAL_POOL, signal);
   const verified = scope === 'new' ? await findVerifiedSnapshot(deps, record, signal) : undefined;
   const input = { cpus, memoryBytes, settings, snapshotId, treeId, verified, files, disks, emptyDisks, pool };
+  const task = { kind: 'read', snapshot: { snapshotId, treeId }, verified } as const;
   let reason = "neither the VM's host nor a trusted host is ready and has QEMU and the firmware that the VM needs";
   for (const node of await listTestNodes(deps, { record, repository }, signal)) {
     const { project } = record.vm;
     const maxBytes = await findRemainingShare(deps, { project, pool, node }, signal);
     try {
       return await deps.verificationQueue({ node, project }, run, () =>
-        withNodeAccess(
-          deps,
-          { repository, node, permission: 'read', run, readerOf: record.vm },
-          (access, useSignal) => {
-            const request = { ...input, maxBytes, repository: access };
-            return deps.links.call({ node, call: backupCalls.verify }, request, { signal: useSignal, onProgress });
-          },
-        ),
+        withNodeAccess(deps, { repository, node, task, run, readerOf: record.vm }, (access, useSignal) => {
+          const request = { ...input, maxBytes, repository: access };
+          return deps.links.call({ node, call: backupCalls.verify }, request, { signal: useSignal, onProgress });
+        }),
       );
     } catch (error) {
       if (!isAppError(error) || !['NODE_UNSCHEDULABLE', 'POOL_FULL', 'QUOTA_EXCEEDED'].includes(error.code))
