@@ -2,7 +2,7 @@
 import { isSystemGroup } from '@quorate/core/vms/guest-accounts';
 import { toYaml } from './seed-network';
 import { buildBootHook } from './seed-scripts';
-import { keepsIdentity, type SeedState } from './seed-state';
+import { keepsIdentity, repeatsUserData, type SeedState } from './seed-state';
 import { buildWindowsUserData } from './seed-windows';
 
 /** The file in which a seed stores its `SeedState`. cloud-init ignores the file. */
@@ -20,7 +20,7 @@ export const renderSeedFiles = (state: SeedState) => {
   // NoCloud requires user data. A copy of the settings serves guests that ignore vendor data, such as `tiny-linux`.
   // cloud-init accepts a `user` without a name, but reports a degraded status if the user data has one.
   const defaultUserData = state.user === null && hasCredentials(state) ? '#cloud-config\n{}\n' : config;
-  const userData = userDataBase64 === null ? null : Buffer.from(userDataBase64, 'base64');
+  const userData = userDataBase64 === null || repeatsUserData(state) ? null : Buffer.from(userDataBase64, 'base64');
   return {
     // cloud-init applies `local-hostname` before it reads `preserve_hostname` from the vendor data.
     'meta-data': toYaml({ 'instance-id': instanceId, ...(!keepsIdentity(state) && { 'local-hostname': hostname }) }),

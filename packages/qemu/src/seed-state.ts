@@ -30,6 +30,8 @@ export const SeedStateSchema = SeedSettingsSchema.extend({
   hasExistingGuest: z.boolean().default(false),
   /** True if Cloudbase-Init must not set up the user again, because it would replace the password with a random one. */
   isWindowsLoginApplied: z.boolean().optional(),
+  /** The instance ID with which Cloudbase-Init has run the user data. A later instance of the same VM gets none. */
+  windowsSetUpAs: z.string().optional(),
   hostname: z.string(),
   /** The content of `network-config`, or null for a VM without NICs. */
   network: z.string().nullable(),
@@ -68,20 +70,29 @@ export const newSeedState = (
 export const keepsIdentity = ({ hasExistingGuest, vmId, originId }: SeedState): boolean =>
   hasExistingGuest && vmId === originId;
 
-/**
- * Returns the state for a guest that has booted with this seed, without the password in plain text.
- *
- * @returns `state` itself if the seed needs no change.
- */
-export const finishWindowsLogin = (state: SeedState): SeedState => {
+const withoutWindowsLogin = (state: SeedState): SeedState => {
   const { windowsPassword, ...rest } = state;
   const hasNewKeys = state.isWindows && state.sshKeys.length > 0 && !state.isWindowsLoginApplied;
   return windowsPassword !== undefined || hasNewKeys ? { ...rest, isWindowsLoginApplied: true } : state;
 };
 
+/**
+ * Returns the state for a guest that has booted with this seed, without the password in plain text.
+ *
+ * @returns `state` itself if the seed needs no change.
+ */
+export const finishWindowsLogin = (state: SeedState): SeedState =>
+  withoutWindowsLogin(
+    state.isWindows && state.windowsSetUpAs === undefined ? { ...state, windowsSetUpAs: state.instanceId } : state,
+  );
+
+/** Returns true if the guest would run the user data a second time, because Cloudbase-Init sees a new instance. */
+export const repeatsUserData = ({ isWindows, instanceId, windowsSetUpAs = instanceId }: SeedState): boolean =>
+  isWindows === true && windowsSetUpAs !== instanceId;
+
 /** Returns the state for a clone or a backup, which never contains a password in plain text. */
 export const toCopiedSeedState = (state: SeedState): SeedState =>
-  state.windowsPassword === undefined ? state : finishWindowsLogin(state);
+  state.windowsPassword === undefined ? state : withoutWindowsLogin(state);
 
 /**
  * Adapts a seed to a VM: to its current NICs, and to its identity if the seed was copied from another VM. The new
@@ -94,8 +105,9 @@ export const adaptSeedState = (state: SeedState, vm: Vm): SeedState => {
   const network = networkConfig === null ? buildNetworkConfig(vm.nics) : replaceMacs(networkConfig, macs, vm.nics);
   const belongsToVm = state.vmId === vm.id;
   if (belongsToVm && network === state.network) return state;
-  const hostname = belongsToVm ? state.hostname : getLocalName(vm.name);
-  return withNewInstanceId({ ...(belongsToVm ? state : toCopiedSeedState(state)), vmId: vm.id, hostname, network });
+  if (belongsToVm) return withNewInstanceId({ ...state, network });
+  const identity = { vmId: vm.id, hostname: getLocalName(vm.name), windowsSetUpAs: undefined };
+  return withNewInstanceId({ ...toCopiedSeedState(state), ...identity, network });
 };
 
 /** Like `adaptSeedState`, but replaces a custom network configuration whose addresses the original still uses. */

@@ -91,21 +91,23 @@ describe.skipIf(installedQemu === null || !existsSync(PYTHON))('Cloudbase-Init',
     expect(guest.users.ada.keys).toEqual(['# No keys']);
   });
 
-  it('keeps the password after it has left the seed, in a key reset, with other NICs and in a clone', async () => {
+  it('keeps the password after it has left the seed, and runs the user data again only in a clone', async () => {
     const first = newSeedState(vm, { ...LOGIN, userDataBase64: btoa('#ps1\nhostname') });
     const booted = finishWindowsLogin(first);
     const keys = changeSeedState(booted, { id: 'a', sshKeys: ['ssh-ed25519 BBBB'] }, vm);
     const moved = adaptSeedState(booted, { ...vm, nics: [OVERLAY] });
-    const clone = adaptSeedState(first, { ...vm, id: randomUUID(), name: 'copy' });
+    const copyOf = (state: SeedState) => adaptSeedState(state, { ...vm, id: randomUUID(), name: 'copy' });
+    const copied = { hostname: 'copy', scripts: ['#ps1\nhostname'] };
     const reset = changeSeedState(keys, { id: 'b', passwordHash: '$6$c$d', windowsPassword: 'Second-2' }, vm);
     const unchanged = { succeeded: true, users: { ada: { password: PASSWORD } } };
-    expect(await boot(first, booted, keys, moved, clone, reset)).toMatchObject([
+    expect(await boot(first, booted, keys, moved, copyOf(first), copyOf(booted), reset)).toMatchObject([
       unchanged,
       { ...unchanged, scripts: [] },
-      { ...unchanged, scripts: [expect.stringContaining(btoa('ssh-ed25519 BBBB\n')), '#ps1\nhostname'] },
-      unchanged,
-      { ...unchanged, hostname: 'copy' },
-      { users: { ada: { password: 'Second-2', keys: ['ssh-ed25519 BBBB'] } } },
+      { ...unchanged, scripts: [expect.stringContaining(btoa('ssh-ed25519 BBBB\n'))] },
+      { ...unchanged, scripts: [] },
+      { ...unchanged, ...copied },
+      { ...unchanged, ...copied },
+      { users: { ada: { password: 'Second-2', keys: ['ssh-ed25519 BBBB'] } }, scripts: [] },
     ]);
   });
 

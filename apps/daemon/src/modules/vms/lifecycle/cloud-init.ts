@@ -122,7 +122,7 @@ export const writeSeedForExistingGuest = async ({ call }: TaskContext, spec: VmS
 
 const windowsRerunWarning = (name: string): Warning => ({
   code: 'WINDOWS_SETUP_REPEATED',
-  message: `If the login or the network configuration in the seed of VM ${name} changes, Cloudbase-Init runs all its steps again, including the user data. A copy of a VM that has not applied its password yet needs a password reset.`,
+  message: `Cloudbase-Init runs the user data of VM ${name} again only in a copy, or if the guest has neither shut down nor run for 15 minutes yet. A copy of a VM that has not applied its password yet needs a password reset.`,
 });
 
 /** Returns the warnings about the seed of a VM whose NICs are new or have changed. */
