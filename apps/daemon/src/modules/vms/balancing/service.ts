@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { BalancingMode, PlanRebalanceOutput } from '@quorate/core/api/placement';
 import { isTaskOpen } from '@quorate/core/api/tasks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { usesHostAddress } from '@quorate/core/networks/default-route';
 import { getTaskSubject } from '@quorate/core/tasks/task-jobs';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
@@ -127,6 +128,7 @@ const plan = async (deps: BalancingDeps, signal: AbortSignal): ReturnType<RoundD
   const isEligible = (name: string): boolean => {
     const vm = store.cache.get(name);
     if (!vm?.value.spec.ha || excluded.has(name) || getVmState(deps, vm) !== 'running') return false;
+    if (deps.config.vms.balancing === 'automatic' && usesHostAddress(vm.value.spec)) return false;
     const migratedAt = vm.value.lastMigration?.report.finishedAt;
     return migratedAt === undefined || clock.now() - Date.parse(migratedAt) >= COOLDOWN_MS;
   };
