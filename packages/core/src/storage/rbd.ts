@@ -43,6 +43,19 @@ export type CephDaemons = z.infer<typeof CephDaemonsSchema>;
 /** Asks the monitors of a pool where Ceph's daemons listen. Throws `POOL_UNUSABLE`. */
 export const cephDaemonsCall = nodeCall('pool.ceph-daemons', z.object({ pool: PoolLocationSchema }), CephDaemonsSchema);
 
+/** Reads whether the Ceph cluster of a pool has recovered. Throws `POOL_UNUSABLE`. */
+export const cephRecoveryCall = nodeCall(
+  'pool.ceph-recovery',
+  z.object({ pool: PoolLocationSchema }),
+  z.object({
+    absentMonitors: z.number().int(),
+    /** The share of placement groups that have all their copies. Null if no manager runs, or there are none. */
+    cleanPercent: z.number().int().nullable(),
+    isCopying: z.boolean(),
+  }),
+);
+export type CephRecovery = z.infer<typeof cephRecoveryCall.output>;
+
 /** Lists the Ceph users of the running VMs that have a volume in a pool. Throws if one of their processes does not respond. */
 export const cephUsersCall = nodeCall(
   'pool.ceph-users',

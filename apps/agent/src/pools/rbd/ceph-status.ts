@@ -1,9 +1,9 @@
-/** Reads a Ceph cluster's capacity and addresses from its monitors. */
+/** Reads a Ceph cluster's capacity, addresses and recovery from its monitors. */
 
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { estimateLimit } from '@quorate/core/storage/capacity';
 import { COPIES } from '@quorate/core/storage/ceph';
-import type { CephDaemons } from '@quorate/core/storage/rbd';
+import type { CephDaemons, CephRecovery } from '@quorate/core/storage/rbd';
 import * as z from 'zod';
 import { type CephTools, unusableError } from './ceph-tools';
 
@@ -35,6 +35,15 @@ const OsdSchema = z.object({
   cluster_addrs: AddressesSchema,
   heartbeat_back_addrs: AddressesSchema,
   heartbeat_front_addrs: AddressesSchema,
+});
+const QuorumSchema = z.object({ quorum_names: z.array(z.string()), monmap: z.object({ mons: z.array(z.unknown()) }) });
+const StatusSchema = z.object({
+  mgrmap: z.object({ available: z.boolean() }),
+  pgmap: z.object({
+    num_pgs: z.number(),
+    pgs_by_state: z.array(z.object({ state_name: z.string(), count: z.number() })),
+    recovering_objects_per_sec: z.number().default(0),
+  }),
 });
 
 /** Ceph sets the flag `full` if the pool has reached its quota, or if one of its OSDs has reached the full ratio. */
@@ -122,4 +131,24 @@ export const readDaemons = async ({ query }: CephTools): Promise<CephDaemons> =>
       ports.add(Number(port));
     }
   return { hosts: [...hosts].sort(), ports: [...ports].sort((a, b) => a - b) };
+};
+
+/** A stale state is the last one that an OSD reported before it failed. */
+const isClean = (state: string): boolean => {
+  const flags = state.split('+');
+  return flags.includes('active') && flags.includes('clean') && !/stale|undersized|degraded|remapped/.test(state);
+};
+
+/** Reads the state of the whole Ceph cluster. Without a manager, the monitors repeat its last, outdated report. */
+export const readRecovery = async ({ query }: Pick<CephTools, 'query'>): Promise<CephRecovery> => {
+  const [quorum, { mgrmap, pgmap }] = await Promise.all([
+    query(['quorum_status'], QuorumSchema),
+    query(['status'], StatusSchema),
+  ]);
+  const clean = pgmap.pgs_by_state.reduce((sum, group) => sum + (isClean(group.state_name) ? group.count : 0), 0);
+  return {
+    absentMonitors: quorum.monmap.mons.length - quorum.quorum_names.length,
+    cleanPercent: mgrmap.available && pgmap.num_pgs > 0 ? Math.floor((100 * clean) / pgmap.num_pgs) : null,
+    isCopying: pgmap.recovering_objects_per_sec > 0,
+  };
 };

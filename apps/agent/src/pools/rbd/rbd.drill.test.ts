@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { poolCalls, volumeCalls } from '@quorate/core/storage/pool-calls';
-import { cephDaemonsCall, testRbdPoolCall } from '@quorate/core/storage/rbd';
+import { cephDaemonsCall, cephRecoveryCall, testRbdPoolCall } from '@quorate/core/storage/rbd';
 import { arbiterCalls } from '@quorate/core/vms/arbiter';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/ceph';
@@ -81,6 +81,13 @@ describe.runIf(hasCeph)('an RBD pool', { timeout: 240_000 }, () => {
     const { active_addr: manager } = JSON.parse(await ceph.run('ceph', 'mgr', 'dump'));
     for (const address of [`${ceph.connection.monitors}`, manager, await ceph.run('ceph', 'osd', 'find', '0')])
       expect(ports).toContain(Number(/127\.0\.0\.1:(\d+)/.exec(address)?.[1]));
+  });
+
+  it("reads Ceph's recovery with the pool's key", async () => {
+    const { call } = await open();
+    await expect
+      .poll(() => call(cephRecoveryCall, { pool }), { timeout: 30_000 })
+      .toMatchObject({ absentMonitors: 0, cleanPercent: 100 });
   });
 
   it('fails starts and health checks while Ceph is frozen, and loses no write of a running guest', async () => {

@@ -1,11 +1,11 @@
 /** Creates the state that all RBD pools of this node share, and registers the calls that only RBD pools have. */
-import { cephDaemonsCall, testRbdPoolCall } from '@quorate/core/storage/rbd';
+import { cephDaemonsCall, cephRecoveryCall, testRbdPoolCall } from '@quorate/core/storage/rbd';
 import { arbiterCalls } from '@quorate/core/vms/arbiter';
 import type { PoolLocation } from '@quorate/core/vms/vm';
 import type { AgentContext } from '../../context';
 import type { DriverContext, PoolDriver, PoolTypeDriver } from '../driver';
 import type { PoolWatch } from '../watch';
-import { readDaemons, readFsid } from './ceph-status';
+import { readDaemons, readFsid, readRecovery } from './ceph-status';
 import { type CephTools, createCephTools } from './ceph-tools';
 import { createCephConnections } from './connections';
 import { createRbdDriver, testRbdPool } from './driver';
@@ -45,6 +45,10 @@ export const createRbdTypeDriver = (context: RbdTypeContext): PoolTypeDriver => 
   context.handle(cephDaemonsCall, async ({ pool }) => {
     await connections.refresh(pool);
     return readDaemons(getTools(pool));
+  });
+  context.handle(cephRecoveryCall, async ({ pool }) => {
+    await connections.refresh(pool);
+    return readRecovery(getTools(pool));
   });
   // A takeover must not wait for a replica that has died, so these calls use the stored settings.
   context.handle(arbiterCalls.read, ({ pool, owner }) => readHeartbeat(getTools(pool), owner));

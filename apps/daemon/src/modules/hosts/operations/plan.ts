@@ -2,14 +2,14 @@
 import type { HostOperationPlan, PlanHostOperationInput, PlannedHost } from '@quorate/core/api/host-operations';
 import type { DrainedVm } from '@quorate/core/api/nodes';
 import { AppError } from '@quorate/core/errors/app-error';
-import { evaluateHostSafety, findHostWarnings, type HostSafety, listHostAddresses } from '@quorate/core/hosts/safety';
+import { evaluateHostSafety, findHostWarnings, type HostSafety } from '@quorate/core/hosts/safety';
 import { getAllDisks } from '@quorate/core/vms/vm-disks';
-import { hasMountedPool, planPoolEndpoints } from '../../networks/protected-endpoints';
+import { hasMountedPool } from '../../networks/protected-endpoints';
 import { type ClusterHost, findHost } from '../../nodes/host-service/cluster-hosts';
 import type { HostRecord } from '../../nodes/host-service/reports';
-import { poolResource } from '../../resources/definitions/pool';
 import { createVmsStore } from '../../resources/definitions/vm';
 import type { OperationsDeps } from './deps';
+import { listPendingRecoveries } from './external-ceph';
 import { planUpgrade } from './upgrade';
 
 /** Lists the VMs that keep a host in use. A drain leaves stopped VMs where they are, because a copy would gain nothing. */
@@ -119,28 +119,12 @@ export const planOperation = async (
     else hosts.push({ ...common, blockers: [`Quorate cannot ${kind} ${host.name}: ${problem}.`] });
   }
   const included = selected.filter((_, index) => hosts[index]?.skipReason === null);
-  const servers = await findStorageServers(deps, included, signal);
-  for (const host of servers.length > 1 ? hosts.filter((planned) => servers.includes(planned.name)) : [])
-    host.blockers.push(
-      `${servers.join(', ')} run daemons of a storage pool, and Quorate cannot tell when that storage has recovered. Update these hosts one by one, and check the storage in between.`,
-    );
+  const pending = await listPendingRecoveries(deps, included, signal);
+  // A reboot or a maintenance may be what Ceph needs in order to recover, so only an update is blocked.
+  const field = kind === 'update' ? 'blockers' : 'warnings';
+  for (const host of hosts)
+    host[field].push(...pending.filter(({ servers }) => servers.includes(host.name)).map(({ message }) => message));
   return { kind, hosts };
-};
-
-/** Returns the names of the hosts that serve a storage pool that Quorate does not run, such as an external Ceph. */
-const findStorageServers = async (
-  { resources, storage }: OperationsDeps,
-  hosts: readonly ClusterHost[],
-  signal: AbortSignal,
-) => {
-  const managedFsid = hosts.length > 1 ? (await storage.read(signal))?.record.fsid : undefined;
-  const pools = (await resources.of(poolResource).read(signal))
-    .all()
-    .flatMap(({ value }) => (managedFsid !== undefined && value.ceph?.fsid === managedFsid ? [] : [value]));
-  const addresses = new Set(planPoolEndpoints(pools, []).flatMap((endpoints) => endpoints.hosts));
-  return hosts
-    .filter(({ node, member }) => listHostAddresses(node, member).some((address) => addresses.has(address)))
-    .map(({ name }) => name);
 };
 
 /** A faulty update shows on a host without a vote first. The leader is last, so that leadership changes only once. */

@@ -14,7 +14,7 @@ import { type HostOperationData, isAtLastHost } from '../../nodes/host-service/o
 import type { OperationsDeps } from './deps';
 import { checkHost } from './plan';
 import type { HostOperation, Step, StepInput, StepOutcome } from './step';
-import { extendDuringRecovery, findMissingDaemons, observeCeph, recover } from './storage-steps';
+import { extendDuringRecovery, findMissingDaemons, observeCeph, recover, waitForExternalCeph } from './storage-steps';
 import { backUp, restartReplicas } from './upgrade';
 import { drain, returnVms } from './vm-steps';
 
@@ -92,6 +92,8 @@ const check: Step = async (deps, input) => {
   const { record, visit, host, signal } = input;
   const obstacle = findObstacle(record, await checkHost(deps, host, signal));
   if (obstacle !== null) return extendDuringRecovery(deps, input, obstacle);
+  const waiting = await waitForExternalCeph(deps, input);
+  if (waiting !== null) return waiting;
   const { member, node } = host;
   const unlessDrained = node?.isCordoned ? 'cordoned' : 'schedulable';
   const before = visit.before ?? {
@@ -136,8 +138,10 @@ const confirmSafety = async (deps: OperationsDeps, input: StepInput): Promise<St
   const isInUse = host.node !== null && (host.node.state !== 'maintenance' || hasRunningVms(input, safety));
   if (isInUse) return { kind: 'continue', step: 'check' };
   const obstacle = findObstacle(record, { ...safety, drain: [] });
-  if (obstacle === null && safety.losesQuorum) await suspendHa(deps, input);
-  return obstacle && extendDuringRecovery(deps, input, obstacle);
+  if (obstacle !== null) return extendDuringRecovery(deps, input, obstacle);
+  const waiting = await waitForExternalCeph(deps, input);
+  if (waiting === null && safety.losesQuorum) await suspendHa(deps, input);
+  return waiting;
 };
 
 const toReboot = async ({ calls }: OperationsDeps, { host, signal }: StepInput): Promise<StepOutcome> => {

@@ -4,6 +4,7 @@ import { exampleHostReport } from '@quorate/core/api/example-host-report';
 import type { HostStep } from '@quorate/core/api/host-operations';
 import type { CephState } from '@quorate/core/storage/ceph';
 import { exampleCephState } from '@quorate/core/storage/example-state';
+import type { CephRecovery } from '@quorate/core/storage/rbd';
 import { expect, it } from 'vitest';
 import type { ClusterHost } from '../../nodes/host-service/cluster-hosts';
 import type { Visit } from '../../nodes/host-service/operation';
@@ -36,12 +37,13 @@ const createDeps = (state: CephState | null, fsid = healthy.fsid) => {
   const readRecords = async () =>
     new Map(NAMES.map((name) => [name, { v: 1 as const, name, problem: null, report: exampleHostReport(name) }]));
   const ceph = { fsid, monitors: healthy.monitors.map(({ address }) => `${address}:3300`) };
-  const pools = [{ value: { place: { name: 'replicated', type: 'rbd' }, ceph } }];
+  const cephDaemons = { hosts: healthy.monitors.map(({ address }) => address), ports: [] };
+  const pools = [{ value: { place: { name: 'replicated', type: 'rbd' }, nodes: NAMES, ceph, cephDaemons } }];
   return {
     ...{ storage, listHosts, storageGuards: createStorageGuards({ storage, listHosts, readRecords }) },
     clock: { now: () => 0, sleep: async () => undefined },
     ha: { resume: async () => undefined },
-    listNodes: async () => [],
+    listNodes: async () => NAMES.map((name) => ({ name })),
     listPools: async () => [],
     nodes: { planDrain: async () => ({ vms: [] }) },
     inventory: { readRecords, refresh: async () => undefined },
@@ -69,12 +71,59 @@ const run = (
   return STEPS[step].run(createDeps(state), input);
 };
 
-it('plans an update of all hosts with managed Ceph, but not with an external one', async () => {
-  const listBlockers = async (deps: OperationsDeps) =>
-    (await planOperation(deps, { kind: 'update' }, signal)).hosts.flatMap(({ blockers }) => blockers);
+const listBlockers = async (deps: OperationsDeps) =>
+  (await planOperation(deps, { kind: 'update' }, signal)).hosts.flatMap(({ blockers }) => blockers);
+
+/** The pool belongs to an external Ceph on the three hosts. Without `recovery`, that Ceph does not respond. */
+const withExternalCeph = (recovery?: Partial<CephRecovery>) => {
+  const call = async () => {
+    if (recovery === undefined) throw new Error('no monitor responded');
+    return { absentMonitors: 0, cleanPercent: 100, isCopying: false, ...recovery };
+  };
+  return {
+    ...createDeps(healthy, 'external'),
+    links: { connectedNodes: () => NAMES, call },
+  } as unknown as OperationsDeps;
+};
+
+const runUpdate = (step: HostStep, deps: OperationsDeps, host = hosts[0]) => {
+  const visit = { before: {}, vms: [], stepAtMs: -9 * 60_000 };
+  const node = { ...host?.node, state: 'maintenance' };
+  const input = { record: { kind: 'update', confirmed: [] }, visit, host: { ...host, node }, signal };
+  return STEPS[step].run(deps, input as unknown as StepInput);
+};
+
+it('plans an update of all hosts only if managed Ceph has recovered', async () => {
   expect(await listBlockers(createDeps(healthy))).toEqual([]);
-  expect(await listBlockers(createDeps(healthy, 'external'))).toHaveLength(3);
   expect(await listBlockers(createDeps(catchingUp))).toHaveLength(3);
+});
+
+it.each([
+  ['75% of its data has all copies', { cleanPercent: 75 }],
+  ['1 of its monitors is down', { absentMonitors: 1 }],
+  ['no manager reports', { cleanPercent: null }],
+  ['its state cannot be read', undefined],
+])('updates no host of an external Ceph while %s', async (reason, recovery) => {
+  const deps = withExternalCeph(recovery);
+  const detail = expect.stringContaining(reason);
+  expect(await listBlockers(deps)).toEqual([detail, detail, detail]);
+  for (const step of ['check', 'prepare'] as const)
+    expect(await runUpdate(step, deps)).toEqual({ kind: 'wait', detail, hasProgressed: false });
+  const reboot = await planOperation(deps, { kind: 'reboot', name: 'n1' }, signal);
+  expect(reboot.hosts).toMatchObject([{ blockers: [], warnings: [detail] }]);
+});
+
+it('waits without a timeout while an external Ceph copies data, and then continues', async () => {
+  const copying = withExternalCeph({ cleanPercent: 99, isCopying: true });
+  expect(await runUpdate('check', copying)).toMatchObject({ kind: 'wait', hasProgressed: true });
+  expect(await listBlockers(withExternalCeph({}))).toEqual([]);
+  expect(await runUpdate('check', withExternalCeph({}))).toMatchObject({ step: 'drain' });
+  expect(await runUpdate('prepare', withExternalCeph({}))).toMatchObject({ step: 'install' });
+});
+
+it('updates a host that runs no daemon of an external Ceph without asking that Ceph', async () => {
+  const host = { ...hosts[0], node: { addresses: ['10.0.0.99'] } } as ClusterHost;
+  expect(await runUpdate('check', withExternalCeph(), host)).toMatchObject({ step: 'drain' });
 });
 
 it('warns about a degraded system mirror, which does not block a reboot', async () => {

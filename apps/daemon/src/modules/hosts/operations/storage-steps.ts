@@ -1,6 +1,7 @@
-/** The parts of a host operation that wait for replicated storage. */
+/** The parts of a host operation that wait for Ceph. */
 import { describePendingRecovery, findStopBlockers, listDaemons } from '@quorate/core/storage/stop';
 import type { OperationsDeps } from './deps';
+import { listPendingRecoveries } from './external-ceph';
 import type { Step, StepInput, StepOutcome } from './step';
 
 /** Reading Ceph's state starts processes on a host, so it is repeated less often than other steps. */
@@ -33,6 +34,18 @@ export const extendDuringRecovery = async (
   const state = (await storage.read(signal))?.state;
   const isCopying = state?.data && state.data.recoveredPerSecond > 0 && findStopBlockers(state, host.name).length > 0;
   return isCopying ? { ...obstacle, hasProgressed: true } : obstacle;
+};
+
+/** Holds an update back until each external Ceph that the host may serve has recovered. Returns null if it may continue. */
+export const waitForExternalCeph = async (
+  deps: OperationsDeps,
+  { record, visit, host, signal }: StepInput,
+): Promise<StepOutcome | null> => {
+  const pending = record.kind === 'update' ? await listPendingRecoveries(deps, [host], signal) : [];
+  if (pending.length === 0) return null;
+  await deps.clock.sleep(POLL_MS, signal);
+  const hasProgressed = pending.some(({ isCopying }) => isCopying) && deps.clock.now() - visit.stepAtMs >= RENEW_MS;
+  return { kind: 'wait', detail: pending.map(({ message }) => message).join(' '), hasProgressed };
 };
 
 /** Says which of the host's Ceph daemons worked before the operation and have not returned, or returns null. */
