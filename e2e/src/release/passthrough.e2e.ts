@@ -97,7 +97,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
   });
 
   it('boots a guest from an NVMe drive, which the guest writes to', async () => {
-    await cli(`host device create ssd --map h1=${NVME} --grant default`);
+    await cli(`host device create ssd --map h1=${NVME} --grant default --yes`);
     await cli('vm create pci --memory 32M --disk 16M --network none --device ssd,boot');
     await waitForBoots('pci', 1);
     await type('pci', 'CW', 'disk 1');
@@ -152,7 +152,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
   });
 
   it('boots a guest from a USB disk, and again after the disk was moved to another port', async () => {
-    await cli(`host device create stick --map h1=${USB_ID} --grant default`);
+    await cli(`host device create stick --map h1=${USB_ID} --grant default --yes`);
     await cli('vm create usb --memory 32M --disk 16M --network none --device stick,boot');
     await waitForBoots('usb', 1);
     await type('usb', 'CW', 'disk 1');
@@ -197,7 +197,7 @@ describe('passthrough on a real host', { timeout: 3 * STEP_TIMEOUT_MS }, () => {
     };
     await replug(['stick'], ['stick', 'twin']);
     const [first, second] = await listPorts();
-    await cli(`host device create stick --map h1=${first} --grant default`);
+    await cli(`host device create stick --map h1=${first} --grant default --yes`);
     await cli('vm create usb --memory 32M --disk 16M --network none --device stick,boot --no-start');
     await replug(['stick', 'twin'], ['twin', 'stick']);
     await waitForMissingCheck(true);

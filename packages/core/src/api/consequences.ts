@@ -12,6 +12,7 @@ const CONSEQUENCE_TYPES = [
   'vm-stops',
   'vm-may-be-running',
   'disks-reverted',
+  'disk-data-exposed',
   'pool-overcommitted',
   'pool-access-remains',
   'setting-reset',
@@ -21,7 +22,7 @@ export type ConsequenceType = (typeof CONSEQUENCE_TYPES)[number];
 export const ConsequenceSchema = z.object({
   // A client must also be able to show the types of a newer version.
   type: z.string().describe(`One of ${CONSEQUENCE_TYPES.map((type) => `\`${type}\``).join(', ')}.`),
-  subject: z.string().describe('The full name of the VM, or the key of the setting.'),
+  subject: z.string().describe('The full name of the VM, the key of the setting, or the hardware.'),
   message: z.string().describe('A sentence that names the subject and what it loses.'),
 });
 export type Consequence = z.infer<typeof ConsequenceSchema>;

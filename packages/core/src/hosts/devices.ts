@@ -33,6 +33,8 @@ const HostDeviceSchema = DeviceIdentitySchema.extend({
   iommuGroup: z.number().int().nullable(),
   /** Why the device cannot be passed through, as a sentence without its subject, such as "is a USB hub". */
   problem: HostTextSchema.nullable(),
+  /** What the device's disks contain, such as `LVM2_member on /dev/sdb`. Absent if they are empty. */
+  contents: HostTextSchema.optional(),
   /** The VM that has the device or its IOMMU group now. */
   vm: HostTextSchema.nullable(),
 });

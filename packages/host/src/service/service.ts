@@ -10,6 +10,7 @@ import type { HostContext, HostHandlers } from './context';
 import { createKernelWriter } from './devices/kernel';
 import { startDevices } from './devices/service';
 import { findOpenFiles } from './disks/inspect';
+import { readDiskContents } from './disks/needed-disks';
 import { createDisks } from './disks/service';
 import { startNetwork } from './network/topic';
 import { serveHostCalls } from './socket';
@@ -48,7 +49,14 @@ const startTopics = async (context: HostContext): Promise<HostHandlers> => {
   const listLinks = async () => (await network.observe()).links;
   const ceph = createCeph(createSystemdRuntime({ eraseDisk: disks.eraseDisk, listLinks }), context);
   const { findNeededDisks: findDiskUses, deactivateDisks } = disks;
-  const kernel = { ...createKernelWriter(context), findOpenFiles, findDiskUses, deactivateDisks, listLinks };
+  const kernel = {
+    ...createKernelWriter(context),
+    findOpenFiles,
+    findDiskUses,
+    readDiskContents,
+    deactivateDisks,
+    listLinks,
+  };
   const devices = startDevices(context, kernel);
   return {
     observe: async () => ({

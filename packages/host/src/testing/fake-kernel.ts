@@ -30,6 +30,7 @@ export const createFakeKernel = () => {
   const nativeDrivers = new Map<string, string>();
   const openFiles = new Map<string, string>();
   const diskUses = new Map<string, string>();
+  const diskContents = new Map<string, string[]>();
   /** The disks that have an active logical volume or array. */
   const activeDisks = new Set<string>();
   const links: { name: string; addresses: string[] }[] = [];
@@ -71,13 +72,14 @@ export const createFakeKernel = () => {
     loadVfio: async () => undefined,
     findOpenFiles: async () => openFiles,
     findDiskUses: async (paths) => new Map([...diskUses].filter(([path]) => paths.includes(path))),
+    readDiskContents: async () => diskContents,
     deactivateDisks: async (paths) => {
       for (const path of paths) activeDisks.delete(path);
     },
     listLinks: async () => links,
   };
   return {
-    ...{ kernel, openFiles, diskUses, activeDisks, links, rejected, add, link, writeFiles },
+    ...{ kernel, openFiles, diskUses, diskContents, activeDisks, links, rejected, add, link, writeFiles },
     addPci: (address: string, options: PciOptions = {}): string => {
       const { id = '1b36:0010', classCode = '010802', group, driver } = options;
       const { parent = join(root, 'sys/devices/pci0000:00') } = options;

@@ -95,6 +95,17 @@ describe.each(Object.entries(HOST_USES))('a device that %s', (problem, use) => {
 });
 
 describe('PCI devices', () => {
+  it('are listed with what their own disks contain', async () => {
+    const { host, card, list } = setUp();
+    host.add(join(card, 'host0/block'), 'block/sda');
+    host.add(join(host.addPci('0000:02:00.0', { group: 2 }), 'host1/block'), 'block/sdb');
+    host.diskContents.set('/dev/sda', ['gpt partition table', 'zfs_member "tank"']);
+    expect((await list()).map(({ problem, contents }) => [problem, contents])).toEqual([
+      [null, 'gpt partition table, zfs_member "tank" on /dev/sda'],
+      [null, undefined],
+    ]);
+  });
+
   it('are refused if only their driver shows that they are a watchdog', async () => {
     const { host, claim } = setUp();
     host.addPci('0000:02:00.0', { group: 1, driver: 'i6300ESB timer' });

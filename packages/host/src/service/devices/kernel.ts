@@ -13,6 +13,8 @@ export type Kernel = {
   readonly findOpenFiles: () => Promise<ReadonlyMap<string, string>>;
   /** Returns a clause such as "is mounted at /srv" for each of these whole disks that the host uses. */
   readonly findDiskUses: (paths: readonly string[]) => Promise<ReadonlyMap<string, string>>;
+  /** Returns the partition table and the signatures, such as `LVM2_member`, of each whole disk that has any. */
+  readonly readDiskContents: () => Promise<ReadonlyMap<string, readonly string[]>>;
   /** Stops the idle logical volumes and arrays on these whole disks. Throws `DEVICE_UNUSABLE` or `HOST_COMMAND_FAILED`. */
   readonly deactivateDisks: (paths: readonly string[]) => Promise<void>;
   /** Lists the network interfaces with their global addresses, including disabled interfaces. */

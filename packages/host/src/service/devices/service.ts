@@ -37,6 +37,7 @@ export const CLAIM_GRACE_MS = 300_000;
 export const DISK_SCAN_MS = 60_000;
 const DISK_SCAN_POLL_MS = 250;
 const MAX_MISMATCH_LENGTH = 200;
+const MAX_CONTENTS_LENGTH = 256;
 const NO_IOMMU =
   'The host has no active IOMMU. Enable VT-d or AMD-Vi in its firmware, add intel_iommu=on to the kernel command line for an Intel CPU, and reboot.';
 
@@ -103,17 +104,38 @@ const findHolder = (device: SysfsDevice, all: readonly SysfsDevice[], claims: re
   return claims.find(({ files }) => affected.some(({ file }) => file !== null && files.includes(file)));
 };
 
+/** Returns a function that says what the disks of a device contain. Its result is empty if they contain nothing. */
+const inspectContents = async (kernel: Kernel): Promise<(device: SysfsDevice) => string> => {
+  const disks = await listSysfsDisks(kernel.root);
+  const contents = await kernel.readDiskContents();
+  return (device) => {
+    const files = new Set(disks.filter(({ path }) => isWithin(path, device.path)).map(({ file }) => file));
+    const clauses = [...contents].flatMap(([file, found]) =>
+      files.has(file) ? [`${found.join(', ')} on ${file}`] : [],
+    );
+    const text = clauses.join(', and ');
+    return text.length > MAX_CONTENTS_LENGTH ? `${text.slice(0, MAX_CONTENTS_LENGTH - 1)}…` : text;
+  };
+};
+
 const listDevices = async ({ kernel, store, knownDisks }: Deps): Promise<HostDevices> => {
   const all = await knownDisks.readDevices();
   const devices = selectListed(all);
   const claims = await store.list();
   const findProblem = await inspectHostUses(kernel, { devices, all, heldFiles: claims.flatMap(({ files }) => files) });
+  const describeContents = await inspectContents(kernel);
   return {
     pciProblem: all.some(({ iommuGroup }) => iommuGroup !== null) ? null : NO_IOMMU,
     devices: devices.map((device) => {
       const { path: _path, classCode: _classCode, file: _file, ...fields } = device;
       const problem = device.mismatch ?? findProblem(device);
-      return { ...fields, problem, vm: findHolder(device, all, claims)?.vm.name ?? null };
+      const contents = describeContents(device);
+      return {
+        ...fields,
+        problem,
+        ...(contents && { contents }),
+        vm: findHolder(device, all, claims)?.vm.name ?? null,
+      };
     }),
   };
 };

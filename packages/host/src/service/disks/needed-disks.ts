@@ -3,7 +3,7 @@ import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { DiskUse } from '@quorate/core/hosts/disks';
-import { type BlockDisk, flatten, listBlockDisks } from './block-devices';
+import { type BlockDisk, describeContents, flatten, listBlockDisks } from './block-devices';
 import { type OwnedStorage, toUnreadableUse } from './inspect';
 import {
   findActualUse,
@@ -22,6 +22,12 @@ import { run } from './programs';
  */
 export const findNeededDisks = async (paths: readonly string[], owned: OwnedStorage): Promise<Map<string, string>> =>
   findUses(paths, await readFacts(owned));
+
+/** Implements `Kernel.readDiskContents`. Throws `HOST_COMMAND_FAILED` if the disks cannot be listed. */
+export const readDiskContents = async (): Promise<Map<string, string[]>> => {
+  const entries = (await listBlockDisks()).map((disk) => [disk.kname, describeContents(disk)] as const);
+  return new Map(entries.filter(([, contents]) => contents.length > 0));
+};
 
 /**
  * Stops the idle logical volumes and arrays on the whole disks in `paths`. udev starts a guest's volumes and arrays

@@ -7,8 +7,9 @@ import { vmKind } from '@quorate/core/api/vms';
 import type { DeviceReservation, HostDevice } from '@quorate/core/hosts/devices';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import type * as z from 'zod';
+import { createConsent } from '../../../platform/consent/consent';
 import { createResources } from '../../../platform/resources/resource-store';
 import { keysForResource } from '../../../platform/store/keys';
 import type { HostCalls } from '../../nodes/host-service/calls';
@@ -28,7 +29,7 @@ const FREE = { type: 'pci', id: ID, description: '', driver: null, problem: null
 const HARDWARE: HostDevice[] = [
   { ...FREE, address: '0000:01:00.0', iommuGroup: 1 },
   { ...FREE, address: '0000:01:00.1', iommuGroup: 1 },
-  { ...FREE, address: '0000:02:00.0', iommuGroup: 2 },
+  { ...FREE, address: '0000:02:00.0', iommuGroup: 2, contents: 'LVM2_member on /dev/sdb' },
   { ...FREE, address: '0000:03:00.0', iommuGroup: 3, problem: "is the host's boot display" },
   { ...FREE, type: 'usb', address: '1-1', iommuGroup: 2 },
 ];
@@ -107,6 +108,26 @@ describe('naming hardware', () => {
     await expectCode('CONFLICT', { mappings: [on('n2'), on('n2')] });
     await expectCode('CONFLICT', { type: 'usb', mappings: [on('n1', '1-1')] });
     await expectCode('NOT_FOUND', { projects: ['unknown'] });
+  });
+
+  it('needs consent for each new mapping whose disks contain data', async () => {
+    const { devices } = setUp();
+    const withConsent = (confirmation?: string) => ({
+      ...request(),
+      consent: createConsent({ protection: { read: vi.fn() }, confirmation, onAccepted: vi.fn() }),
+    });
+    const toSpec = (...addresses: string[]) =>
+      deviceKind.spec.parse({ type: 'pci', mappings: addresses.map((address) => on('n1', address)) });
+    const spec = toSpec('0000:01:00', '0000:02:00');
+    const rejection = {
+      code: 'CONSEQUENCES_NOT_ACCEPTED',
+      message: expect.stringContaining('LVM2_member on /dev/sdb'),
+    };
+    await expect(devices.create({ metadata: { name: 'hba' }, spec }, withConsent())).rejects.toMatchObject(rejection);
+    await devices.create({ metadata: { name: 'hba' }, spec: toSpec('0000:01:00') }, withConsent());
+    await expect(devices.update({ name: 'hba', spec }, withConsent())).rejects.toMatchObject(rejection);
+    await devices.update({ name: 'hba', spec }, withConsent('all'));
+    await devices.update({ name: 'hba', spec: { ...spec, projects: ['default'] } }, withConsent());
   });
 
   it('accepts one of two concurrent names for the same IOMMU group', async () => {

@@ -1,5 +1,6 @@
 /** Compares the mappings of named devices with the hardware that hosts report. The functions are pure. */
 
+import type { Consequence } from '@quorate/core/api/consequences';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { PublishedFacts } from '@quorate/core/health/catalog';
 import {
@@ -56,6 +57,18 @@ export const requireUsableMappings = (
       });
   }
 };
+
+/** Names the data on the disks of new mappings. A VM's start cannot ask, because its guest has filled those disks. */
+export const listExposedData = (added: readonly Mapping[], host: HostDevices): Consequence[] =>
+  added.flatMap((mapping) =>
+    findHardware(mapping, host)
+      .filter(({ contents }) => contents !== undefined)
+      .map(({ address, contents }) => ({
+        type: 'disk-data-exposed',
+        subject: `${mapping.node}/${address}`,
+        message: `${address} on host ${mapping.node} has disks with data, which a VM with device ${mapping.device} can read and overwrite: ${contents}.`,
+      })),
+  );
 
 /** Returns the facts of `HOST_DEVICE_MISSING`. `hardware` has only the hosts whose hardware is known. */
 export const findMissingDevices = (

@@ -1,10 +1,12 @@
 /** Manages the named PCI and USB devices, and lists the hardware of hosts. See DESIGN.md. */
+import type { Consequence } from '@quorate/core/api/consequences';
 import { deviceKind, MAX_DEVICES } from '@quorate/core/api/devices';
 import type { ListHostDevicesOutput } from '@quorate/core/api/host-devices';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type DeviceDefinition, type DeviceMapping, isSameHardware } from '@quorate/core/placement/device-assignment';
 import { formatSelector } from '@quorate/core/vms/passthrough';
 import type { Compare } from '@quorate/etcd/api';
+import { requireConsent } from '../../../platform/consent/consent';
 import type { HostCalls } from '../../nodes/host-service/calls';
 import { findHost, type ListClusterHosts } from '../../nodes/host-service/cluster-hosts';
 import { createResourceService } from '../../resources/api/service';
@@ -13,7 +15,7 @@ import { deviceResource, readDeviceDefinitions } from '../../resources/definitio
 import { requireProject } from '../../resources/definitions/project';
 import { createVmsStore, type VmInventory, type VmRecord } from '../../resources/definitions/vm';
 import { formatNames } from '../../storage/pools/deps';
-import { findHardware, listMappings, requireUsableMappings } from './mappings';
+import { findHardware, listExposedData, listMappings, requireUsableMappings } from './mappings';
 
 type DevicesDeps = {
   readonly calls: HostCalls;
@@ -101,7 +103,8 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
   };
 
   /** A node whose mappings have no additions is not called, so a grant can be revoked while that node is down. */
-  const checkHardware = async ({ name, before, spec }: Change, signal: AbortSignal): Promise<void> => {
+  const checkHardware = async ({ name, before, spec }: Change, signal: AbortSignal): Promise<Consequence[]> => {
+    const consequences: Consequence[] = [];
     const isNew = (mapping: DeviceMapping) => {
       const count = (list: readonly DeviceMapping[] = []) => list.filter((other) => isSameMapping(other, mapping));
       return count(spec.mappings).length > count(before?.mappings).length;
@@ -117,9 +120,12 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
       const added = mappings.filter((mapping) => mapping.device === name && isNew(mapping));
       // The host may have missed the removal of an earlier mapping with the same address.
       await recordDisks(node, signal);
-      requireUsableMappings({ added, mappings }, await calls(node).call('listDevices', {}, signal));
+      const host = await calls(node).call('listDevices', {}, signal);
+      requireUsableMappings({ added, mappings }, host);
+      consequences.push(...listExposedData(added, host));
       await refresh(node, signal);
     }
+    return consequences;
   };
 
   const service = createResourceService(context, deviceResource, {
@@ -135,7 +141,8 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
         return { status: { available: available.length, vms: reserved } };
       };
     },
-    planSave: async ({ fields, current }, { signal }) => {
+    planSave: async ({ fields, current }, mutation) => {
+      const { signal } = mutation;
       const { name, spec } = fields;
       const change = { name, before: current?.value.spec, spec };
       const inventory = await vms.inventory(signal);
@@ -144,7 +151,7 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
       const granted: Compare[] = [];
       for (const project of spec.projects.filter((entry) => !change.before?.projects.includes(entry)))
         granted.push((await requireProject(resources, project, signal)).unchanged);
-      await checkHardware(change, signal);
+      await requireConsent(mutation, { consequences: await checkHardware(change, signal) });
       return { record: fields, compares: [...allocationGuard.compares, ...granted], then: allocationGuard.then };
     },
     planDelete: async ({ name }, { signal }) => {
