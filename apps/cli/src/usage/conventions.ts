@@ -43,6 +43,7 @@ const CONSENT_COMMANDS = [
   ...['vm label', 'vm set', 'vm nic add', 'vm nic set', 'vm nic delete', 'network security-group set'],
   ...['backup policy set', 'backup policy set --pause', 'job schedule set', 'job schedule set --pause', 'project set'],
   ...['storage set', 'host set', 'cluster backup policy set', 'vm resize', 'vm disk create'],
+  ...['vm start', 'vm stop', 'host device create', 'host device set'],
 ];
 
 /** Adds the standard aliases and short options to a complete command tree. */

@@ -1352,7 +1352,8 @@ type VmsResizeParams struct {
 
 // VmsStartJSONBody defines body for VmsStart for application/json ContentType.
 type VmsStartJSONBody struct {
-	BootIso *string `json:"bootIso,omitempty"`
+	AcceptConsequences *string `json:"acceptConsequences,omitempty"`
+	BootIso            *string `json:"bootIso,omitempty"`
 }
 
 // VmsStartParams defines parameters for VmsStart.
@@ -1363,8 +1364,9 @@ type VmsStartParams struct {
 
 // VmsStopJSONBody defines body for VmsStop for application/json ContentType.
 type VmsStopJSONBody struct {
-	Force *bool   `json:"force,omitempty"`
-	Wait  *string `json:"wait,omitempty"`
+	AcceptConsequences *string `json:"acceptConsequences,omitempty"`
+	Force              *bool   `json:"force,omitempty"`
+	Wait               *string `json:"wait,omitempty"`
 }
 
 // VmsStopParams defines parameters for VmsStop.

@@ -303,6 +303,7 @@ export type UpdateVmInput = z.output<typeof UpdateVmInputSchema>;
 
 export const StartVmInputSchema = NamedVmSchema.extend({
   bootIso: field.iso.describe('ISO image to boot from until the VM is stopped. The VM must be stopped.'),
+  ...CONSENT_FIELD,
 });
 export type StartVmInput = z.output<typeof StartVmInputSchema>;
 
@@ -311,6 +312,7 @@ export const StopVmInputSchema = NamedVmSchema.extend({
     'How long to wait for the guest to shut down after the ACPI signal. Default: 2m, or no wait with `force`.',
   ),
   force: z.boolean().default(false).describe('Power off the VM if it is still running after `wait`.'),
+  ...CONSENT_FIELD,
 });
 export type StopVmInput = z.output<typeof StopVmInputSchema>;
 

@@ -12,3 +12,7 @@ export const vmMayBeRunning = define(
   'vm-may-be-running',
   'may be running, because its host has not reported its state',
 );
+export const vmMayRunOnUnknownHost = define(
+  'vm-may-be-running',
+  'was not found after the cluster was restored, and may be running on a host that is offline or that joined after the backup',
+);

@@ -4,6 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { type VmChange, VmChangeSchema, type VmTask } from '@quorate/core/api/vms';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { DesiredPower } from '@quorate/core/vms/change-result';
 import type { TaskKindName } from '@quorate/core/vms/task-kinds';
 import type { Op } from '@quorate/etcd/api';
@@ -23,6 +24,7 @@ import {
 } from '../state/operation';
 import { requireNoShutdown } from '../state/start-order';
 import { findVm, getRequestId, hasStartedTask, openReceipt, type RequestContext, takeTurn } from '../state/tasks';
+import { listRedefinitionConsequences } from '../state/unreported-vms';
 
 /** A plan without `power` keeps the power state, or the start or stop that is still open. */
 export type ChangePlan = Plan & {
@@ -93,12 +95,19 @@ const writeChange = async <Input extends Named>(
   await requireAllowedOnHold(deps, null, signal);
   requireHostNotReplaced(current);
   await requireAvailable(deps, { vm: found, input, replacesChange: true }, signal);
+  const redefinition = listRedefinitionConsequences(deps, found);
+  if (kind === 'vm.edit' && redefinition.length > 0)
+    throw new AppError('VM_STATE', {
+      message: `VM ${name} cannot be edited, because it was not found after the cluster was restored`,
+      hint: `Connect the hosts that are offline or that joined after the backup. If no host runs the VM, run "quorate vm stop ${name}", and edit it again.`,
+    });
   const planned = await plan(current, input, signal);
   const { record: after = current, power, needsJob, warnings, allocationGuard, ops = [] } = planned;
   if (needsJob) return null;
   await requireAllowedOnHold(deps, { before: current, after }, signal);
   const { record, guard: admission } = await admitVm(deps, { before: current, after, allocationGuard }, signal);
-  const guard = joinTxns(admission, await requireConsent(context, planned.effects ?? {}));
+  const consequences = [...redefinition, ...(planned.effects?.consequences ?? [])];
+  const guard = joinTxns(admission, await requireConsent(context, { ...planned.effects, consequences }));
   context.audit?.change({ ...planned.audited });
 
   const generation = metadata.generation + 1;

@@ -1,6 +1,6 @@
 /** Tests how VM statuses are stored and read, against real etcd, with fake nodes that use the agent's reporter. */
 import { createHash, randomUUID } from 'node:crypto';
-import { ListVmsInputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
+import { ListVmsInputSchema, UpdateVmInputSchema, type Vm, vmKind } from '@quorate/core/api/vms';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { type ProcessState, VmSpecSchema } from '@quorate/core/vms/vm';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
@@ -336,6 +336,30 @@ describe('a restored VM that its recorded node does not have', { timeout: 60_000
       code: 'CONSEQUENCES_NOT_ACCEPTED',
       data: { consequences: [{ subject: 'web' }] },
     });
+  });
+
+  it.each(['start', 'stop', 'delete'] as const)('needs consent to %s while it is missing', async (action) => {
+    const { nodes, replica, getState } = await restore();
+    for (const node of nodes) replica.reconnect(node);
+    await expect.poll(getState, POLL).toBe('missing');
+    const request = (confirmation?: string) => {
+      const consent = createConsent({ protection: { read: vi.fn() }, confirmation, onAccepted: vi.fn() });
+      return replica.vms[action]({ name: 'web', confirm: 'web', force: false }, { ...BY_ADA, consent });
+    };
+    await expect(request()).rejects.toMatchObject({
+      code: 'CONSEQUENCES_NOT_ACCEPTED',
+      data: { consequences: [{ type: 'vm-may-be-running', message: expect.stringContaining('after the backup') }] },
+    });
+    expect((await openStore().get('web', signal))?.value.unconfirmedAbove).toBeDefined();
+    await expect(request('all')).resolves.toMatchObject({ name: 'web' });
+  });
+
+  it('cannot be edited while it is missing, because a later start would no longer ask', async () => {
+    const { nodes, replica, getState } = await restore();
+    for (const node of nodes) replica.reconnect(node);
+    await expect.poll(getState, POLL).toBe('missing');
+    const edit = UpdateVmInputSchema.parse({ name: 'web', spec: { cpus: 2 } });
+    await expect(replica.vms.update(edit, BY_ADA)).rejects.toMatchObject({ code: 'VM_STATE' });
   });
 
   it('is missing once every node has responded, and can then be deleted', async () => {

@@ -4,7 +4,7 @@
  */
 
 import type { Consequence } from '@quorate/core/api/consequences';
-import { vmMayBeRunning } from '@quorate/core/consequences/vm-consequences';
+import { vmMayBeRunning, vmMayRunOnUnknownHost } from '@quorate/core/consequences/vm-consequences';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withCondition } from '@quorate/core/resources/metadata';
 import { isProcessState } from '@quorate/core/vms/vm';
@@ -69,13 +69,32 @@ export const requireAbsentIfUnreported = async (deps: VmsDeps, name: string, sig
   });
 };
 
-/** Returns what a user must accept before a VM is deleted whose node has neither reported it nor responds now. */
+/**
+ * Returns true if a host that the restored cluster cannot ask may run the VM. Any task confirms a record, even one that
+ * fails, so a `missing` VM counts whether or not its record is confirmed.
+ */
+const mayRunOnUnknownHost = (deps: VmsDeps, vm: VmResource): boolean => {
+  const { lost, unconfirmedAbove } = vm.value;
+  if (lost?.isHostReplaced) return false;
+  const state = getVmState(deps, vm);
+  return state === 'missing' ? deps.generation > 1 : state === 'unknown' && unconfirmedAbove !== undefined;
+};
+
+/**
+ * Returns what a user must accept before a change defines a VM on its recorded node. The VM is then no longer
+ * `missing`, and can be started a second time. A lost VM is defined only by a restore.
+ */
+export const listRedefinitionConsequences = (deps: VmsDeps, vm: VmResource): Consequence[] =>
+  vm.value.lost === undefined && mayRunOnUnknownHost(deps, vm) ? [vmMayRunOnUnknownHost(vm.name)] : [];
+
+/** Returns what a user must accept before a VM is deleted that no host has reported. */
 export const listDeletionConsequences = async (
   deps: VmsDeps,
   name: string,
   signal: AbortSignal,
 ): Promise<Consequence[]> => {
   const vm = (await deps.store.read(signal)).get(name);
+  if (vm !== undefined && mayRunOnUnknownHost(deps, vm)) return [vmMayRunOnUnknownHost(name)];
   if (vm === undefined || vm.value.lost !== undefined || getVmState(deps, vm) !== 'unknown') return [];
   const { node } = vm.value;
   return (await fetchVmStatuses(deps, [node], signal)).get(node) === undefined ? [vmMayBeRunning(name)] : [];
