@@ -112,6 +112,7 @@ test('all replicas serve an uploaded certificate until it is deleted', async ({ 
     const before = readCopy();
     await first.mutate('tasks.start', { kind: 'cluster-key.rotate' });
     await until('the re-encrypted key', () => readCopy() !== before);
+    await expect(createSignInPage(page).heading).toBeVisible({ timeout: 30_000 });
     await Promise.all(cluster.replicas.map((replica) => replica.killAll()));
     first.start();
     await expectServed('ec', [first]);
@@ -120,7 +121,10 @@ test('all replicas serve an uploaded certificate until it is deleted', async ({ 
   });
 
   await test.step('see the expiry warning, and delete the certificate', async () => {
-    await page.reload();
+    const user = { name: ADMINISTRATOR, password: readPassword(first) };
+    await createSignInPage(page).signIn(first.publicUrl, user);
+    await page.getByRole('button', { name: 'Account:' }).waitFor();
+    await page.goto(`${first.publicUrl}/certificates`);
     await expect(page.getByText('The uploaded certificate expires soon.').first()).toBeVisible();
     await expect(panel).toContainText('9 days');
     await saveScreenshot(page, 'certificate-uploaded');

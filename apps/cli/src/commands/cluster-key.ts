@@ -20,7 +20,8 @@ Examples:
   quorate cluster rotate --key
   quorate cluster rotate --key --yes --no-wait --json
 
-No replica restarts, and users stay signed in. Voters keep the old key to decrypt older backups.
+No replica restarts. Dashboard users are signed out at the end, and API tokens stay valid.
+Voters keep the old key to decrypt older backups.
 Create a new recovery kit after the rotation.`,
     )
     .action(

@@ -67,7 +67,7 @@ const CaRotationEffects = ({ replicas }: Pick<RotationDialogProps, 'replicas'>) 
 
 const KeyRotationEffects = () => (
   <ul className="flex list-disc flex-col gap-1 pl-5">
-    <li>The rotation does not restart Quorate, and users stay signed in.</li>
+    <li>Quorate does not restart. At the end, you and all other users are signed out. API tokens stay valid.</li>
     <li>The voters keep the old key to decrypt older backups.</li>
     <li>Create a new recovery kit when the rotation is complete.</li>
   </ul>

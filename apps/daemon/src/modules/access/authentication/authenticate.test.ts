@@ -7,7 +7,8 @@ import { signSecret } from './signed-secrets';
 
 const NOW = 1_750_000_000_000;
 const TOKEN_LIFETIME_MS = 600_000;
-const clusterKey = clusterKeyFromBytes(randomBytes(32));
+const formerKey = clusterKeyFromBytes(randomBytes(32));
+const clusterKey = clusterKeyFromBytes(randomBytes(32), [formerKey]);
 const key = () => clusterKey;
 const user = {
   value: {
@@ -28,7 +29,7 @@ const user = {
 
 /** Returns a function that presents an access token to a replica whose view is at `revision` and has no sessions. */
 const prepareRequest = (
-  token: { readonly issuedAtMs: number; readonly revision: bigint },
+  token: { readonly issuedAtMs: number; readonly revision: bigint; readonly key?: typeof key },
   { revision, dataSinceMs }: { revision: bigint; dataSinceMs?: number },
 ) => {
   const authenticate = createAuthenticator({
@@ -51,7 +52,7 @@ const prepareRequest = (
     accessTokenMs: TOKEN_LIFETIME_MS,
     dataSinceMs,
   });
-  const secret = signSecret(key, 'access', {
+  const secret = signSecret(token.key ?? key, 'access', {
     sessionId: 's1',
     userId: 'uabc',
     expiresAtMs: token.issuedAtMs + TOKEN_LIFETIME_MS,
@@ -76,6 +77,12 @@ describe('authenticating an access token whose session is not in the view', () =
   it("rejects the token if the view has reached the token's revision", () => {
     expect(prepareRequest({ issuedAtMs: NOW - 1_000, revision: 8n }, { revision: 8n })).toThrow(
       expect.objectContaining({ code: 'SESSION_EXPIRED' }),
+    );
+  });
+
+  it('treats a token of a former cluster key as expired, so that the client renews it', () => {
+    expect(prepareRequest({ issuedAtMs: NOW, revision: 9n, key: () => formerKey }, { revision: 8n })).toThrow(
+      expect.objectContaining({ data: { reason: 'access-token-expired' } }),
     );
   });
 

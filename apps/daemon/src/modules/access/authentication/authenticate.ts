@@ -19,7 +19,7 @@ import type { SessionRecord, SessionsStore } from '../definitions/session';
 import type { AccessLookups, AccessView } from './access-view';
 import { findBudgetOwner, findCpuOwner, getTokenRoles, getUserRoles, isProjectMember } from './effective-roles';
 import type { LastUsedTracker } from './last-used';
-import { type AccessKeyGetter, verifySecret } from './signed-secrets';
+import { type AccessKeyGetter, hasFormerSignature, verifySecret } from './signed-secrets';
 import { signTicket, TICKET_MS, type Ticket, ticketId, verifyTicket } from './tickets';
 
 /** A session expires when it has not been used for this long. */
@@ -64,8 +64,9 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
 
   const byAccessToken = (secret: string, origin: Origin): Actor | null => {
     const payload = verifySecret(deps.key, 'access', secret);
-    if (payload === null) return null;
-    if (payload.expiresAtMs <= clock.now())
+    if (payload === null && !hasFormerSignature(deps.key, secret)) return null;
+    // A token from before a key rotation counts as expired, so that its client renews it with the session cookie.
+    if (payload === null || payload.expiresAtMs <= clock.now())
       throw sessionExpiredError('the access token has expired', 'access-token-expired');
     const session = view.sessions().get(payload.sessionId)?.value;
     // If the token's revision is ahead of the view, another replica has just created the session. This replica has seen

@@ -2,7 +2,8 @@ import { randomBytes } from 'node:crypto';
 import { formatSignedSecret, parseSignedSecret } from '@quorate/core/access/secret';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { describe, expect, it } from 'vitest';
-import { signSecret, verifySecret } from './signed-secrets';
+import { decryptWithCurrentKey, signSecret, verifySecret } from './signed-secrets';
+import { signTicket, verifyTicket } from './tickets';
 
 const clusterKey = clusterKeyFromBytes(randomBytes(32));
 const key = () => clusterKey;
@@ -29,15 +30,22 @@ describe('signSecret and verifySecret', () => {
     for (const junk of ['', 'qrt_access_.', 'null', `${text}x`]) expect(verifySecret(key, 'access', junk)).toBeNull();
   });
 
-  it('accepts a secret that was signed with a previous key while that key is retained', () => {
-    const text = signSecret(key, 'access', content);
-    const next = randomBytes(32);
-    expect(verifySecret(() => clusterKeyFromBytes(next, [clusterKey]), 'access', text)).toMatchObject({
-      sessionId: content.sessionId,
-    });
-    expect(verifySecret(() => clusterKeyFromBytes(next), 'access', text)).toBeNull();
-    const signed = signSecret(() => clusterKeyFromBytes(next, [clusterKey]), 'access', content);
-    expect(verifySecret(key, 'access', signed)).toBeNull();
+  it('accepts nothing from a former key, which still decrypts stored secrets', () => {
+    const next = clusterKeyFromBytes(randomBytes(32), [clusterKey]);
+    const rotated = () => next;
+    for (const kind of ['access', 'handover'] as const)
+      expect(verifySecret(rotated, kind, signSecret(key, kind, content))).toBeNull();
+    const ticket = signTicket(key, 'api', { ...content, kind: 'admin-socket', id: null });
+    expect([verifyTicket(key, 'api', ticket)?.kind, verifyTicket(rotated, 'api', ticket)]).toEqual([
+      'admin-socket',
+      null,
+    ]);
+    const encrypted = clusterKey.cipher.encrypt('text', 'c');
+    expect(decryptWithCurrentKey(key, encrypted, 'c')).toBe('text');
+    expect(() => decryptWithCurrentKey(rotated, encrypted, 'c')).toThrow(
+      expect.objectContaining({ code: 'DECRYPTION_FAILED' }),
+    );
+    expect(next.cipher.decrypt(encrypted, 'c').toString()).toBe('text');
   });
 
   it('throws LEARNER_READ_ONLY if the replica does not have the cluster key', () => {

@@ -11,8 +11,9 @@ import * as z from 'zod';
 
 /** The part of the cluster key's interface that the access module uses. */
 export type AccessKey = {
+  readonly keyId: string;
   readonly deriveKey: (label: string) => Buffer;
-  /** The keys from before a key rotation. Secrets that they signed stay valid until they expire. */
+  /** The keys from before a key rotation. They may have leaked, so nothing that they signed is accepted. */
   readonly former?: readonly Pick<AccessKey, 'deriveKey'>[];
   readonly cipher: {
     readonly encrypt: (plaintext: string, context: string) => string;
@@ -89,15 +90,36 @@ export const signSecret = (
 export const verifySecret = (key: AccessKeyGetter, kind: SignedSecretKind, text: string): SignedPayload | null => {
   const parsed = parseSignedSecret(text);
   if (parsed === null || parsed.kind !== kind) return null;
-  const mac = Buffer.from(parsed.mac, 'base64url');
-  const clusterKey = requireKey(key);
-  const isValid = [clusterKey, ...(clusterKey.former ?? [])].some((candidateKey) => {
-    const expected = computeMac(candidateKey, kind, parsed.payload);
-    return mac.length === expected.length && timingSafeEqual(mac, expected);
-  });
-  if (!isValid) return null;
+  if (!isSignedBy(requireKey(key), parsed)) return null;
   const { s, u, e, r, n } = PayloadSchema.parse(JSON.parse(Buffer.from(parsed.payload, 'base64url').toString('utf8')));
   return { sessionId: s, userId: u, expiresAtMs: e * 1_000, revision: BigInt(r), nonce: n };
+};
+
+/** Returns true if a former key has signed the secret. That proves nothing, and only selects the error for the client. */
+export const hasFormerSignature = (key: AccessKeyGetter, text: string): boolean => {
+  const parsed = parseSignedSecret(text);
+  return parsed !== null && (key()?.former ?? []).some((former) => isSignedBy(former, parsed));
+};
+
+/**
+ * Decrypts a ticket that a client has returned. Unlike a stored secret, a ticket needs the current key.
+ *
+ * @throws AppError `DECRYPTION_FAILED`, or `LEARNER_READ_ONLY` if this replica does not have the cluster key.
+ */
+export const decryptWithCurrentKey = (key: AccessKeyGetter, ticket: string, context: string): string => {
+  const { keyId, cipher } = requireKey(key);
+  if (ticket.split('.')[1] !== keyId)
+    throw new AppError('DECRYPTION_FAILED', { message: 'the ticket was not encrypted with the current cluster key' });
+  return cipher.decrypt(ticket, context).toString('utf8');
+};
+
+const isSignedBy = (
+  key: Pick<AccessKey, 'deriveKey'>,
+  { kind, payload, mac }: NonNullable<ReturnType<typeof parseSignedSecret>>,
+): boolean => {
+  const actual = Buffer.from(mac, 'base64url');
+  const expected = computeMac(key, kind, payload);
+  return actual.length === expected.length && timingSafeEqual(actual, expected);
 };
 
 const computeMac = (key: Pick<AccessKey, 'deriveKey'>, kind: SignedSecretKind, payload: string): Buffer =>

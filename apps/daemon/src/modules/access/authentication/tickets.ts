@@ -43,13 +43,7 @@ export const signTicket = (
 export const verifyTicket = (key: () => AccessKey | null, purpose: string, text: string): Ticket | null => {
   const [, payload, mac = ''] = /^([\w-]{1,400})\.([\w-]{43})$/.exec(text) ?? [];
   if (payload === undefined) return null;
-  const clusterKey = requireKey(key);
-  if (
-    ![clusterKey, ...(clusterKey.former ?? [])].some((candidateKey) =>
-      timingSafeEqual(Buffer.from(mac, 'base64url'), computeMac(candidateKey, purpose, payload)),
-    )
-  )
-    return null;
+  if (!timingSafeEqual(Buffer.from(mac, 'base64url'), computeMac(requireKey(key), purpose, payload))) return null;
   const schema = z.object({
     kind: z.enum(['session', 'api-token', 'admin-socket']),
     id: z.string().nullable(),

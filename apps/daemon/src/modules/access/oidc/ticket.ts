@@ -7,7 +7,7 @@
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Logger } from '@quorate/kit/logger';
 import * as z from 'zod';
-import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
+import { type AccessKeyGetter, decryptWithCurrentKey, requireKey } from '../authentication/signed-secrets';
 import { logRejection } from './diagnosis';
 
 /** The lifetime of a ticket. It gives the user time to enter a password and a second factor at the provider. */
@@ -46,10 +46,9 @@ export const decryptTicket = (
   { key, logger }: { readonly key: AccessKeyGetter; readonly logger: Pick<Logger, 'warn'> },
   input: { provider: string; ticket: string; nowMs: number },
 ): OidcTicket => {
-  const { cipher: sealer } = requireKey(key);
   try {
     const ticket = OidcTicketSchema.parse(
-      JSON.parse(sealer.decrypt(input.ticket, encryptionContext(input.provider)).toString('utf8')),
+      JSON.parse(decryptWithCurrentKey(key, input.ticket, encryptionContext(input.provider))),
     );
     if (ticket.expiresAtMs > input.nowMs) return ticket;
     logRejection(logger, {

@@ -8,7 +8,7 @@ import type { PasskeyChallenge } from '@quorate/core/api/passkeys';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
-import { type AccessKeyGetter, requireKey } from '../authentication/signed-secrets';
+import { type AccessKeyGetter, decryptWithCurrentKey, requireKey } from '../authentication/signed-secrets';
 import type { SessionsStore } from '../definitions/session';
 
 export type ChallengeDeps = {
@@ -59,7 +59,7 @@ export const decryptChallenge = (
 ): ChallengeTicket | null => {
   try {
     const ticket = JSON.parse(
-      requireKey(deps.key).cipher.decrypt(encryptedTicket, `passkey/${purpose}`).toString('utf8'),
+      decryptWithCurrentKey(deps.key, encryptedTicket, `passkey/${purpose}`),
     ) as ChallengeTicket;
     return ticket.expiresAtMs > deps.clock.now() ? ticket : null;
   } catch (error) {

@@ -277,6 +277,19 @@ describe('rotating the cluster key', () => {
     expect(engine.events).toEqual(['cluster-key.rotated']);
   });
 
+  it('deletes the sessions when it finishes, and keeps the API tokens', async () => {
+    const stored = [keys.session('z9z9z9z9z9'), keys.apiToken('z9z9z9z9z9')];
+    const exist = () => Promise.all(stored.map(async (key) => (await server.client.get(key)) !== null));
+    await server.client.txn({
+      compares: [],
+      then: stored.map((key) => ({ kind: 'put', key, value: Buffer.from('{}') })),
+    });
+    await start();
+    expect(await exist()).toEqual([true, true]);
+    await runUntilDone();
+    expect(await exist()).toEqual([false, true]);
+  });
+
   it("re-encrypts the key of an RBD pool, and keeps the pool's other fields", async () => {
     const key = keysForKind('compute/pools').getKey('fast');
     const pool = { v: 1, place: { name: 'fast', type: 'rbd', path: 'vms' }, nodes: ['n1'] };

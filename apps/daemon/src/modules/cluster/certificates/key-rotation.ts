@@ -25,6 +25,7 @@ import {
 } from '@quorate/pki/cluster-key';
 import type { ServiceContext } from '../../../platform/context';
 import type { Operation, OperationDefinition, Outcome } from '../../../platform/operations/definition';
+import { keys as storeKeys } from '../../../platform/store/keys';
 import type { RecordsEtcd } from '../../../platform/store/records';
 import { createKeyRotationStore } from './key-rotation-store';
 import type { Reencrypt } from './stored-secrets';
@@ -84,6 +85,11 @@ export const defineKeyRotation = (deps: KeyRotationDeps): OperationDefinition<Ke
           if (count > 0) return { kind: 'wait', detail: '' };
           return {
             kind: 'next',
+            // Session cookies are derived from the cluster key, so the old key could still produce them.
+            also: {
+              compares: [],
+              then: [{ kind: 'delete', key: storeKeys.sessions, through: storeKeys.session('~') }],
+            },
             notes: [`The new cluster key is ${data.to}. Create a new recovery kit.`, OLD_KEY_NOTE],
           };
         },
@@ -102,8 +108,7 @@ export const defineKeyRotation = (deps: KeyRotationDeps): OperationDefinition<Ke
   };
 };
 
-const OLD_KEY_NOTE =
-  'Tokens that are signed with the old key stay valid. If that key has leaked, delete it, and replace the stored secrets.';
+const OLD_KEY_NOTE = 'All dashboard users were signed out. If the old key has leaked, replace the stored secrets.';
 
 /** Returns the key file line for this key ID, for another voter, or null if this replica does not have the key. */
 export const readKeyLine = async (file: string, keyId: string): Promise<string | null> => {
