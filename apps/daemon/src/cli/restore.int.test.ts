@@ -48,6 +48,7 @@ const createTestHost = async (name: string, etcd = ''): Promise<Host> =>
 const copyKeys = (host: Host, to: Host) => cp(join(host.dataDir, 'ca'), join(to.dataDir, 'ca'), { recursive: true });
 
 let token: string;
+let apiToken: string;
 let job: string;
 beforeAll(async () => {
   quorated = await createQuoratedHarness();
@@ -55,6 +56,8 @@ beforeAll(async () => {
   await start(first);
   await first.call('mutation', 'access.init', { userName: 'ada', password: 'correct horse battery' });
   token = await createToken(first);
+  const created = await first.call('mutation', 'access.tokens.create', { name: 'ci', role: 'admin' });
+  apiToken = (created as { plaintext: string }).plaintext;
   const scheduledJob = {
     kind: 'maintenance.compact',
     payload: {},
@@ -125,7 +128,18 @@ describe('quorated restore', () => {
     expect(review).toMatchObject({ state: 'pending', newerState: 'lost' });
     const listChecks = async () => JSON.stringify(await host.call('query', 'cluster.status'));
     await expect.poll(listChecks, { timeout: 15_000 }).toContain('CLUSTER_ON_HOLD');
+    expect(await host.call('query', 'access.sessions.list', { all: true })).toMatchObject({ sessions: [] });
+    const request = (bearer: string) =>
+      fetch(`http://${ADDRESS}:8080/v1/api-tokens`, { headers: { authorization: `Bearer ${bearer}` } });
+    expect(await (await request(apiToken)).text()).toContain('this API token is suspended');
+    const signedIn = await fetch(`http://${ADDRESS}:8080/v1/session`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ userName: 'ada', password: 'correct horse battery' }),
+    });
+    expect((await request(((await signedIn.json()) as { accessToken: string }).accessToken)).status).toBe(200);
     await host.call('mutation', 'restore.accept', { id: review?.id });
+    await expect.poll(async () => (await request(apiToken)).status, { timeout: 15_000 }).toBe(200);
     await expect.poll(listChecks, { timeout: 15_000 }).not.toContain('CLUSTER_ON_HOLD');
     expect(await users(host)).toEqual(['ada']);
     expect(await tokens(host)).toEqual([token]);
@@ -134,7 +148,6 @@ describe('quorated restore', () => {
       generation: 2,
       members: [{ name: 'n1', role: 'voter' }],
     });
-    expect(await host.call('query', 'access.sessions.list', { all: true })).toMatchObject({ sessions: [] });
     // The restored cluster runs jobs and creates tokens.
     const done = (await host.call('mutation', 'jobs.enqueue', { kind: 'maintenance.compact', payload: {} })) as {
       job: { id: string };

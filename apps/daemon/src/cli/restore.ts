@@ -82,7 +82,7 @@ export const restoreCommand = (): Command =>
     )
     .option(
       '--accept',
-      'accept the defaults of the review in advance: keep the newer rules, and confirm no node as off',
+      'accept the defaults of the review in advance: keep the newer rules, trust the restored tokens, and confirm no node as off',
     )
     .option('--json', 'print the result as JSON')
     .addHelpText(

@@ -207,6 +207,7 @@ const reviewStagedData = async (
   const { credentials = null } = afterSnapshot ?? {};
   const dataSwitch = {
     newerCredentials: credentials !== null && credentials.revision > targetRevision ? credentials.data : null,
+    hasOffSiteCredentials: credentials !== null,
     id: randomHex(8),
     previousDatabase: isNewer ? database : null,
     isPartial: (await readMemberCache(paths.dataDir)).length > 1,

@@ -30,7 +30,7 @@ const NEWER_STATE_WARNINGS = {
     CHECK_ADVICE,
   ],
   lost: [
-    'The state after the backup is lost. Newer rules are unknown, and the network rules of the backup replace those of the hosts when the hold ends. Newer revocations stay in force only if they were read from the object store, and are then listed. Other credentials that were revoked after the backup may be valid again.',
+    'The state after the backup is lost. Newer rules are unknown, and the network rules of the backup replace those of the hosts when the hold ends. Newer revocations stay in force only if they were read from the object store, and are then listed. Otherwise, the list has all accounts and API tokens, and accepting the review confirms them. Until then, the API tokens are suspended.',
     CHECK_ADVICE,
   ],
 } as const satisfies Record<ChangeSummary['newerState'], readonly string[]>;

@@ -50,7 +50,8 @@ export type AuthenticatorDeps = {
 /**
  * Creates the authenticator that the API layer calls for every request. `byBearer` and `byCookie` return null for
  * unknown credentials. `byBearer` throws `SESSION_EXPIRED` for a correctly signed access token that has expired or
- * whose session is no longer valid, and `STARTING` if only etcd can decide that.
+ * whose session is no longer valid, and `STARTING` if only etcd can decide that. It throws `CLUSTER_ON_HOLD` for an API
+ * token that a restore has suspended.
  */
 export const createAuthenticator = (deps: AuthenticatorDeps) => {
   const { view, clock, lastUsed, accessTokenMs = ACCESS_TOKEN_MS } = deps;
@@ -85,7 +86,9 @@ export const createAuthenticator = (deps: AuthenticatorDeps) => {
   const byApiToken = (secret: string, origin: Origin): Actor | null => {
     const parsed = parseStoredSecret('api', secret);
     const record = parsed && view.apiTokens().get(parsed.id)?.value;
-    return parsed && record && isDigestOf(record.sha256, parsed.plaintext) ? toTokenActor(deps, record, origin) : null;
+    if (!parsed || !record || !isDigestOf(record.sha256, parsed.plaintext)) return null;
+    if (record.awaitsReview && record.revokedAtMs === null) throw suspendedTokenError();
+    return toTokenActor(deps, record, origin);
   };
 
   const findTicketHolder = ({ kind, id, sessionId, expiresAtMs, revision }: Ticket, origin: Origin): Actor | null => {
@@ -252,7 +255,7 @@ const toTokenActor = (
   record: ApiTokenRecord,
   origin: Pick<Origin, 'from'>,
 ): Actor | null => {
-  if (getApiTokenState(view, record, clock.now()) !== 'active') return null;
+  if (record.awaitsReview || getApiTokenState(view, record, clock.now()) !== 'active') return null;
   lastUsed.touchToken(record.id, origin.from);
   const ancestors = getAncestorTokens(view, record) ?? [];
   return {
@@ -372,5 +375,10 @@ export const isDigestOf = (hex: string, text: string): boolean => {
 
 const sessionExpiredError = (message: string, reason: string): AppError =>
   new AppError('SESSION_EXPIRED', { message, data: { reason } });
+const suspendedTokenError = (): AppError =>
+  new AppError('CLUSTER_ON_HOLD', {
+    message: 'this API token is suspended, because it was restored from a backup and may have been revoked since',
+    hint: 'Sign in as an administrator or use root on a replica, and run "quorate cluster restore accept".',
+  });
 const sessionEndedError = (): AppError =>
   sessionExpiredError('the session has expired or was signed out', 'session-ended');

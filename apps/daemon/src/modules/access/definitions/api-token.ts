@@ -31,6 +31,8 @@ export const ApiTokenRecordSchema = z.object({
   parentId: z.string().nullable().optional(),
   expiresAtMs: z.number().int().nullable(),
   revokedAtMs: z.number().int().nullable(),
+  /** Set while a restore whose newer revocations are unknown waits for its review. The token does not work meanwhile. */
+  awaitsReview: z.boolean().optional(),
   lastUsedAtMs: z.number().int().nullable(),
   lastUsedFrom: z.string().nullable(),
 });

@@ -17,6 +17,7 @@ import { getRollBackId } from './compare-records';
 import type { RecordWrite } from './keep-revocations';
 import { RESTORED_JOBS_ID } from './restored-jobs';
 import { deleteOffers, readOffers, readStoredReview, writeInBatches } from './store';
+import { releaseTokens } from './unverified-credentials';
 
 type AcceptContext = Pick<ReviewDeps, 'clock' | 'etcd'> & {
   readonly events: Pick<ServiceContext['events'], 'toPut'>;
@@ -71,7 +72,9 @@ export const acceptReview = async (
   await requireProjects(context, writes, signal);
   if (writes.length > 0) await requireConsent({ ...request, signal }, { change: toRestoredProtection(writes) });
   try {
-    await writeInBatches({ etcd, guard: reviewUnchanged(stored.modRevision), signal }, writes, null);
+    const guarded = { etcd, guard: reviewUnchanged(stored.modRevision), signal };
+    await writeInBatches(guarded, writes, null);
+    await releaseTokens(guarded);
   } catch (error) {
     // Replicas update the review as the nodes report, and the writes can be repeated.
     if (isAppError(error, 'CONFLICT')) return acceptReview(context, request, signal);

@@ -3,7 +3,7 @@
  * to switch the cluster's data calls `reviewDataSwitch`. See DESIGN.md.
  */
 
-import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
+import type { ChangeSummary, RestoreReview } from '@quorate/core/cluster-backups/restore/review';
 import { needsAcceptance } from '@quorate/core/cluster-backups/restore/review-text';
 import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
@@ -39,6 +39,7 @@ import {
   toReview,
   writeInBatches,
 } from './store';
+import { listUnverifiedCredentials, releaseTokens, suspendTokens } from './unverified-credentials';
 
 export type ReviewDeps = {
   readonly etcd: RecordsEtcd & JobsEtcd;
@@ -54,6 +55,8 @@ export type DataSwitch = Pick<ReviewInput, 'targetRevision' | 'isPartial' | 'los
   readonly previousDatabase: string | null;
   /** The user who accepted the defaults in advance, or null. */
   readonly acceptedBy: string | null;
+  /** True if the object store had the credentials of the lost cluster, even if they are not newer than the backup. */
+  readonly hasOffSiteCredentials?: boolean;
   /** True if no data was replaced, as in a quorum recovery. */
   readonly keepsData?: boolean;
   /** The ID of the restore that created the replaced data, if this replica has never reviewed that restore. */
@@ -203,6 +206,7 @@ const writeReview = async (
   await writeInBatches(context, plan.writes, target);
   // Nodes update their records as soon as they connect, and repeat an update that these writes replace.
   await writeInBatches(context, plan.kept.writes, null);
+  if (existing === null) await reviewCredentials(context, options, plan.summary);
   const changes = await readAllChanges(etcd, id, signal);
   const summary = { ...plan.summary, counts: countChanges(changes) };
   const mergedRevision = previous?.revision?.toString() ?? null;
@@ -227,6 +231,19 @@ const writeReview = async (
     ],
   });
   return review;
+};
+
+/** Suspends the tokens if newer revocations are unknown. A backup can itself contain suspended tokens. */
+const reviewCredentials = async (
+  context: WriteContext,
+  { id, acceptedBy, hasOffSiteCredentials }: DataSwitch,
+  { newerState }: ChangeSummary,
+): Promise<void> => {
+  const areRevocationsLost = newerState === 'lost' && !hasOffSiteCredentials;
+  if (areRevocationsLost) await listUnverifiedCredentials(context, id);
+  await (areRevocationsLost && acceptedBy === null
+    ? suspendTokens(context, context.clock.now())
+    : releaseTokens(context));
 };
 
 /**

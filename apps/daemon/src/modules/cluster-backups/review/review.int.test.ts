@@ -19,7 +19,7 @@ import { acceptReview } from './accept';
 import { beginReview, type DataSwitch, reviewDataSwitch } from './apply-review';
 import { takePage } from './change-list';
 import { readChanges, readOffers } from './store';
-import { apiToken, network, type Records, toDataSet, user, vm } from './testing/data';
+import { apiToken, joinToken, network, type Records, toDataSet, user, vm } from './testing/data';
 
 const ID = '00112233445566aa';
 const NEXT_ID = '00112233445566bb';
@@ -172,6 +172,36 @@ it('says that the newer state is lost if the previous data is unreadable', async
     state: 'pending',
     newerState: 'lost',
   });
+});
+
+const readRecord = async (path: string) =>
+  JSON.parse(Buffer.from((await restored.client.get(`${keys.root}${path}`))?.value ?? []).toString());
+
+it('lists the credentials and suspends the tokens until the acceptance, if newer revocations are lost', async () => {
+  await write(restored, {
+    ...user('ada'),
+    ...apiToken('t'),
+    ...apiToken('old', { revokedAtMs: 5 }),
+    ...joinToken('j'),
+  });
+  await review({});
+  expect(await listChanges()).toEqual(['access/api-tokens ci (t) added', 'access/users name-ada added']);
+  expect(await readRecord('access/api-tokens/t')).toMatchObject({ awaitsReview: true });
+  // A second restore knows no more revocations than the first.
+  const previousDatabase = await saveDatabase(restored);
+  await write(restored, apiToken('t'));
+  await review({ id: NEXT_ID, previousDatabase });
+  expect(await readRecord('access/api-tokens/t')).toMatchObject({ awaitsReview: true });
+  await accept(NEXT_ID);
+  expect(await readRecord('access/api-tokens/t')).not.toHaveProperty('awaitsReview');
+  expect(await readRecord('join-tokens/j')).toMatchObject({ revokedAtMs: expect.any(Number) });
+});
+
+it.each([{ acceptedBy: 'root' }, { hasOffSiteCredentials: true }])('suspends no token with %o', async (options) => {
+  await write(restored, { ...apiToken('t'), ...apiToken('held', { awaitsReview: true }) });
+  await review(options);
+  for (const id of ['t', 'held'])
+    expect(await readRecord(`access/api-tokens/${id}`)).not.toHaveProperty('awaitsReview');
 });
 
 it.each([1, 2, 3])('reaches the same result after an interruption before transaction %i', async (failing) => {
