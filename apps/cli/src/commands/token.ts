@@ -230,7 +230,12 @@ const tokenRevokeCommand: CommandFactory = (run) =>
         const paused = (revoked.pausedSchedules ?? []).map(
           (name) => `paused schedule ${name}; to keep it, run "quorate job schedule set --resume ${name}"\n`,
         );
-        printResult(session, revoked, () => `revoked ${revoked.token.id} (${revoked.token.name})\n${paused.join('')}`);
+        const running = (revoked.unattributedSchedules ?? []).map(
+          (name) =>
+            `schedule ${name} keeps running, because its author is unknown; to stop it, run "quorate job schedule set --pause ${name}"\n`,
+        );
+        const lines = [`revoked ${revoked.token.id} (${revoked.token.name})\n`, ...paused, ...running];
+        printResult(session, revoked, () => lines.join(''));
       }),
     );
 

@@ -243,4 +243,8 @@ export const RevokeApiTokenOutputSchema = z.object({
     .array(z.string())
     .optional()
     .describe('Schedules that are paused because this token, or a token that it created, saved them last.'),
+  unattributedSchedules: z
+    .array(z.string())
+    .optional()
+    .describe('Schedules that keep running although this token may have saved them, because their author is unknown.'),
 });

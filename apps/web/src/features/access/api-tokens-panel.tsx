@@ -13,12 +13,15 @@ import { useApi, useTRPC } from '../../lib/api-context';
 import { useQueryFlag } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
+import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { accessFilters, apiTokensQuery, useInvalidateAccess } from './access-queries';
 import { ApiTokenRow } from './api-token-row';
 import { CreateTokenDialog } from './create-token-dialog';
 
 type ApiTokensPanelProps = Pick<PageContext, 'disabledReason' | 'currentUser'>;
+
+type RevokeResult = { readonly unattributedSchedules?: readonly string[] | undefined };
 
 /** Lists, creates and revokes API tokens. Administrators see all tokens, and other users see only their own. */
 export const ApiTokensPanel = ({ disabledReason, currentUser }: ApiTokensPanelProps) => {
@@ -29,6 +32,10 @@ export const ApiTokensPanel = ({ disabledReason, currentUser }: ApiTokensPanelPr
   const invalidateAccess = useInvalidateAccess();
   const [isCreating, setIsCreating] = useQueryFlag('new');
   const [tokenToRevoke, setTokenToRevoke] = useState<ApiToken | null>(null);
+  const [unattributed, setUnattributed] = useState<readonly string[]>([]);
+  const showResult = ({ unattributedSchedules: names = [] }: RevokeResult): void => {
+    if (names.length > 0) setUnattributed(names);
+  };
   const tokens = query.data?.pages.flatMap((page) => page.tokens) ?? [];
   const selection = useSelection(
     tokens.filter(({ state }) => state === 'active'),
@@ -51,6 +58,7 @@ export const ApiTokensPanel = ({ disabledReason, currentUser }: ApiTokensPanelPr
       }
       flush
     >
+      {unattributed.length > 0 && <UnattributedSchedulesNotice names={unattributed} />}
       <ListSearch itemsName="API tokens" placeholder="Name, ID, creator, role or status" />
       <BulkBar
         selection={selection}
@@ -64,7 +72,7 @@ export const ApiTokensPanel = ({ disabledReason, currentUser }: ApiTokensPanelPr
             word: 'revoke',
             consequence:
               'All hosts immediately reject these tokens and any tokens that were created with them. Their schedules are paused, except for backups.',
-            run: ({ id }, idempotency) => api.access.tokens.revoke.mutate({ id }, idempotency),
+            run: ({ id }, idempotency) => api.access.tokens.revoke.mutate({ id }, idempotency).then(showResult),
           },
         ]}
         isFiltered={search !== ''}
@@ -111,6 +119,7 @@ export const ApiTokensPanel = ({ disabledReason, currentUser }: ApiTokensPanelPr
           key={tokenToRevoke.id}
           token={tokenToRevoke}
           disabledReason={disabledReason}
+          onRevoked={showResult}
           onClose={() => setTokenToRevoke(null)}
         />
       )}
@@ -118,13 +127,25 @@ export const ApiTokensPanel = ({ disabledReason, currentUser }: ApiTokensPanelPr
   );
 };
 
+const UnattributedSchedulesNotice = ({ names }: { readonly names: readonly string[] }) => (
+  <div className="p-4">
+    <Notice tone="warning" role="status" title="Some schedules keep running">
+      <p className="wrap-anywhere">
+        The revoked token may have saved these schedules, whose author is unknown: {names.join(', ')}. Pause those that
+        must not run.
+      </p>
+    </Notice>
+  </div>
+);
+
 type RevokeApiTokenDialogProps = {
   readonly token: ApiToken;
   readonly disabledReason: string | null;
+  readonly onRevoked: (result: RevokeResult) => void;
   readonly onClose: () => void;
 };
 
-const RevokeApiTokenDialog = ({ token, disabledReason, onClose }: RevokeApiTokenDialogProps) => {
+const RevokeApiTokenDialog = ({ token, disabledReason, onRevoked, onClose }: RevokeApiTokenDialogProps) => {
   return (
     <ConfirmDialog
       title={`Revoke “${token.name}”?`}
@@ -132,7 +153,9 @@ const RevokeApiTokenDialog = ({ token, disabledReason, onClose }: RevokeApiToken
       verb="Revoke token"
       icon={Ban}
       disabledReason={disabledReason}
-      request={(api) => api.access.tokens.revoke.mutate}
+      request={(api) => (input: { id: string }, options) =>
+        api.access.tokens.revoke.mutate(input, options).then(onRevoked)
+      }
       input={{ id: token.id }}
       refresh={accessFilters}
       awaitRefresh

@@ -2,6 +2,7 @@
  * The API procedures for API tokens. The service enforces that users manage only their own tokens, that administrators
  * manage all tokens, and that no token gets more permissions than its creator has.
  */
+import { roleAllows } from '@quorate/core/access/role-allows';
 import {
   CreateApiTokenInputSchema,
   CreateApiTokenOutputSchema,
@@ -71,11 +72,12 @@ const revoke = memberProcedure
     const mutation = toMutationContext(ctx, signal);
     const token = await apiTokens.revoke(input.id, mutation);
     // If this step fails, the caller revokes the token again, which repeats it.
-    const pausedSchedules = apiTokens.isSignOut(token.id, ctx.actor)
-      ? []
-      : await schedules.pauseByToken(token, mutation.signal);
+    const isSignOut = apiTokens.isSignOut(token.id, ctx.actor);
+    const pausedSchedules = isSignOut ? [] : await schedules.pauseByToken(token, mutation.signal);
+    const mayHaveSchedules = !isSignOut && roleAllows(token.role, 'operator');
+    const unattributedSchedules = mayHaveSchedules ? await schedules.listUnattributed(ctx.actor, mutation.signal) : [];
     ctx.audit.change({ target: token.id, after: pausedSchedules.length === 0 ? token : { ...token, pausedSchedules } });
-    return { token, pausedSchedules };
+    return { token, pausedSchedules, unattributedSchedules };
   });
 
 export const tokensRouter = t.router({ list, create, revoke });

@@ -4,6 +4,7 @@
  */
 import { randomBytes } from 'node:crypto';
 import { VM_BACKUP_KIND } from '@quorate/core/api/vm-backups';
+import { canReadKind, type JobCaller } from '@quorate/core/jobs/job-access';
 import type { Clock } from '@quorate/kit/clock';
 import type { Actor } from '../../../platform/rpc/actor';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
@@ -16,8 +17,8 @@ type Deps = { readonly store: Pick<SchedulesStore, 'all' | 'find' | 'put'>; read
 const BACKUP_KINDS: readonly string[] = [VM_BACKUP_KIND, 'backup.snapshot'];
 
 /** Returns the value of `ScheduleRecord.tokenIds` for a change by this caller. */
-export const listTokenIds = ({ kind, id, ancestorIds = [] }: TokenCaller): string[] | undefined =>
-  kind === 'api-token' && id ? [id, ...ancestorIds] : undefined;
+export const listTokenIds = ({ kind, id, ancestorIds = [] }: TokenCaller): string[] =>
+  kind === 'api-token' && id ? [id, ...ancestorIds] : [];
 
 /** Returns the names of the token's schedules, all of which are paused afterward. It is safe to call again. */
 export const pauseByToken = async (
@@ -43,6 +44,21 @@ export const pauseByToken = async (
     if (typeof cached !== 'string' && !belongsToToken(cached.stored?.value)) continue;
     const name = typeof cached === 'string' ? cached : cached.name;
     if (await pause(name)) names.push(name);
+  }
+  return names;
+};
+
+/**
+ * Returns the running schedules that do not record who saved them last, as far as the caller may see them. No revocation
+ * pauses them. `createdBy` is no substitute, because it is not unique and ignores later changes.
+ */
+export const listUnattributed = async ({ store }: Deps, caller: JobCaller, signal: AbortSignal): Promise<string[]> => {
+  if (caller.role === 'member') return [];
+  const names: string[] = [];
+  for (const cached of await store.all(signal)) {
+    const record = (typeof cached === 'string' ? await store.find(cached, signal) : cached)?.stored?.value;
+    if (record === undefined || record.tokenIds !== undefined || record.isPaused) continue;
+    if (!BACKUP_KINDS.includes(record.job.kind) && canReadKind(caller, record.job.kind)) names.push(record.name);
   }
   return names;
 };

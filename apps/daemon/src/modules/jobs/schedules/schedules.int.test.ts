@@ -13,7 +13,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { createClusterKey } from '@quorate/pki/cluster-key';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, assert, beforeAll, describe, expect, it } from 'vitest';
 import * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
 import type { MutationContext } from '../../../platform/store/txn';
@@ -554,5 +554,24 @@ describe('the scheduler', { tags: ['extended'] }, () => {
     await secondary.schedules.put(scheduleRequest('b', { timing: { every: '1s' } }), createMutation());
     await expect.poll(async () => (await secondary.schedules.get('b', NEVER)).last, poll).not.toBeNull();
     expect(await countTicks(secondary.service)).toBe(left);
+  });
+});
+
+describe('a schedule that does not record its author', () => {
+  it('keeps running after a revocation, and is listed until a user pauses or resumes it', async () => {
+    const { schedules } = startReplica('n1');
+    const { actor } = createMutation();
+    const store = createSchedulesStore(server.client);
+    for (const name of ['old', 'new']) await schedules.put(scheduleRequest(name), createMutation());
+    const stored = (await store.find('old', NEVER))?.stored;
+    assert(stored);
+    await store.put({ ...stored.value, tokenIds: undefined }, stored.modRevision, { signal: NEVER });
+    expect(await schedules.pauseByToken({ id: 't', name: 'ada' }, NEVER)).toEqual([]);
+    expect(await schedules.listUnattributed(actor, NEVER)).toEqual(['old']);
+    expect(await schedules.listUnattributed({ ...actor, role: 'member' }, NEVER)).toEqual([]);
+    await schedules.pause({ name: 'old' }, createMutation());
+    expect(await schedules.listUnattributed(actor, NEVER)).toEqual([]);
+    await schedules.resume({ name: 'old' }, createMutation());
+    expect(await schedules.listUnattributed(actor, NEVER)).toEqual([]);
   });
 });

@@ -29,7 +29,7 @@ import { findRetriedJob, type JobFactory, toEnqueueOptions } from '../queue/job-
 import { guardBackups } from './backup-consent';
 import { withKeptSecrets } from './kept-secrets';
 import { formatScheduleCreator, type RequireReplica, toScheduledJob } from './ports';
-import { listTokenIds, pauseByToken, type TokenCaller } from './revoked-tokens';
+import { listTokenIds, listUnattributed, pauseByToken, type TokenCaller } from './revoked-tokens';
 import { toSchedule } from './schedule-view';
 import type { FoundSchedule, ScheduleRecord, SchedulesStore } from './store';
 
@@ -111,6 +111,7 @@ export const createSchedules = (deps: SchedulesDeps) => ({
       }),
     }),
   pauseByToken: (token: Parameters<typeof pauseByToken>[1], signal: AbortSignal) => pauseByToken(deps, token, signal),
+  listUnattributed: (caller: JobCaller, signal: AbortSignal) => listUnattributed(deps, caller, signal),
   /**
    * Deletes a schedule and returns it. Returns null if it was unreadable, or if an earlier try of the same request
    * deleted it.

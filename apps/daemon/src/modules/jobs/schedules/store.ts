@@ -47,7 +47,10 @@ export const ScheduleRecordSchema = z.object({
   createdBy: z.string(),
   /** The manifest set that created the schedule and may prune it. */
   createdBySet: z.string().optional(),
-  /** The IDs of the API token that last saved or resumed the schedule, and of its ancestors. */
+  /**
+   * The IDs of the API token that last saved or resumed the schedule, and of its ancestors. Empty for another kind of
+   * caller, and absent if a version before 0.7.0 wrote the record.
+   */
   tokenIds: z.array(z.string()).optional(),
   /** The ETag. It gets a new unique value with each change by a user. */
   edit: z.string(),
