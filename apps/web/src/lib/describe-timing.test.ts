@@ -5,6 +5,9 @@ describe('describeTiming', () => {
   it.each([
     ['* * * * *', 'Every minute'],
     ['*/5 * * * *', 'Every 5 minutes'],
+    ['0/15 * * * *', 'Every 15 minutes'],
+    ['0-59/15 * * * *', 'Every 15 minutes'],
+    ['/20 * * * *', 'Every 20 minutes'],
     ['15 * * * *', 'Every hour at minute 15'],
     ['0 3 * * *', 'Every day at 03:00'],
     ['30 22 * * 1-5', 'Monday to Friday at 22:30'],
@@ -16,13 +19,20 @@ describe('describeTiming', () => {
     expect(describeCron(cron)).toBe(expected);
   });
 
-  it.each(['*/7 * * * *', '0 0 3 * * *', '0 3 1 1 *', '0 3 * * MON#1', '0 3 13 * 5', '0,30 3 * * *', 'x', '0 3 * * 9'])(
-    'shows the unsupported expression %s unchanged',
-    (cron) => {
-      expect(describeCron(cron)).toBeNull();
-      expect(describeTiming({ cron, zone: 'UTC' })).toBe(`${cron}, UTC`);
-    },
-  );
+  it.each([
+    '*/7 * * * *',
+    '5/15 * * * *',
+    '0 0 3 * * *',
+    '0 3 1 1 *',
+    '0 3 * * MON#1',
+    '0 3 13 * 5',
+    '0,30 3 * * *',
+    'x',
+    '0 3 * * 9',
+  ])('shows the unsupported expression %s unchanged', (cron) => {
+    expect(describeCron(cron)).toBeNull();
+    expect(describeTiming({ cron, zone: 'UTC' })).toBe(`${cron}, UTC`);
+  });
 
   it('includes the time zone only if the description has a time of day', () => {
     expect(describeTiming({ cron: '0 3 * * *', zone: 'Europe/Berlin' })).toBe('Every day at 03:00, Europe/Berlin');

@@ -2,7 +2,9 @@
  * Describes a schedule's timing in English. Only common cron expressions are translated, and others are shown
  * unchanged.
  */
+
 import type { Schedule } from '@quorate/core/api/schedules';
+import { toStandardCron } from '@quorate/core/schedules/cron-dialects';
 import { formatList } from './format';
 
 const DAYS = ['Sunday', 'Monday', 'Tuesday', 'Wednesday', 'Thursday', 'Friday', 'Saturday', 'Sunday'] as const;
@@ -21,10 +23,10 @@ export const describeTiming = (timing: Schedule['timing']): string => {
 
 /** Describes a five-field cron expression, or returns null if it does not match a common pattern. */
 export const describeCron = (cron: string): string | null => {
-  const [minute = '', hour = '', day = '', month = '', weekday = '', rest] = cron.trim().split(/\s+/);
+  const [minute = '', hour = '', day = '', month = '', weekday = '', rest] = toStandardCron(cron).trim().split(/\s+/);
   if (rest !== undefined || weekday === '' || month !== '*') return null;
   const everyDay = day === '*' && weekday === '*';
-  const minutes = /^\*\/(\d{1,2})$/.exec(minute)?.[1];
+  const minutes = /^(?:\*|0?0-59)\/(\d{1,2})$/.exec(minute)?.[1];
   if (hour === '*' && everyDay) {
     if (minute === '*') return 'Every minute';
     if (minutes !== undefined && 60 % Number(minutes) === 0) return `Every ${minutes} minutes`;

@@ -37,11 +37,6 @@ describe('a cron expression with one meaning', () => {
 
 describe('a cron expression that schedulers read differently', () => {
   it.each([
-    ['0 3 */1 * 0', /"\+" before the weekday/],
-    ['0 0 */2 * 1', /"\+" before the weekday/],
-    ['0 0 1-7 * */7', /"\+" before the weekday/],
-    ['0 0 0 *,5 * MON', /"\+" before the weekday/],
-    ['0 5 */100,1-7 * SUN', /SUN#1/],
     ['0 0 3 ? * 2-6', /as names/],
     ['0 0 3 ? * 6#3', /as names/],
     ['0 0 3 ? * 6L *', /as names/],
@@ -54,6 +49,22 @@ describe('a cron expression that schedulers read differently', () => {
     expect(() => enter(cron)).toThrow(
       expect.objectContaining({ code: 'INVALID_INPUT', hint: expect.stringMatching(hint) }),
     );
+  });
+
+  it.each([
+    ['0 3 */1 * 0', ['0 3 * * 0', '0 3 * * *']],
+    ['0 3 15 * */1', ['0 3 15 * *', '0 3 * * *']],
+    ['0 0 0 *,5 * MON', ['0 0 0 * * MON', '0 0 0 * * *']],
+    ['0 0 */2 * 1', ['0 0 */2 * +1', '0 0 1-31/2 * 1']],
+    ['0 0 1-7 * */7', ['0 0 1-7 * +0-6/7', '0 0 1-7 * 0-6/7']],
+    ['0 5 */100,1-7 * SUN', ['0 5 * * SUN#1']],
+  ])('is rejected with rewrites that are accepted: %s', (cron, rewrites) => {
+    const hint = expect.toSatisfy((text: string) => rewrites.every((rewrite) => text.includes(`"${rewrite}"`)));
+    expect(() => enter(cron)).toThrow(expect.objectContaining({ code: 'INVALID_INPUT', hint }));
+    for (const rewrite of rewrites) {
+      expect(() => enter(rewrite)).not.toThrow();
+      expect(listRuns(rewrite)).toHaveLength(3);
+    }
   });
 
   it('is accepted and keeps its times if it is the stored one', () => {

@@ -91,7 +91,26 @@ const findAmbiguity = (fields: readonly string[]): Problem | null => {
   if (areBothRestricted && !weekday.startsWith('+') && days.some((field) => /^[*?]/.test(field)))
     return {
       reason: 'cron runs it when the day and the weekday both match, but other schedulers run it when either matches',
-      hint: 'To require both, put "+" before the weekday, as in "0 3 */2 * +MON". To accept either, write a range in place of "*", as in "0 3 1-31/2 * MON". The first Sunday of a month is "0 3 * * SUN#1".',
+      hint: suggestDays(fields),
     };
   return null;
+};
+
+/** Rewrites an expression that restricts both the day and the weekday, once for each of its meanings. */
+const suggestDays = (fields: readonly string[]): string => {
+  const dayIndex = fields.length === 5 ? 2 : 3;
+  const [day = '', , weekday = ''] = fields.slice(dayIndex).map((field) => field.replace(/^[*?](\/1(,.*)?|,.*)$/, '*'));
+  const rewrite = (newDay: string, newWeekday: string) =>
+    `"${fields
+      .with(dayIndex, newDay)
+      .with(dayIndex + 2, newWeekday)
+      .join(' ')}"`;
+  if (day === '*' || weekday === '*')
+    return `To run it only on the selected days, write ${rewrite(day, weekday)}. To run it on every day, write ${rewrite('*', '*')}.`;
+  // A step that exceeds the month is a common way to select the first Sunday in Debian's cron.
+  if (/^\*\/(3[2-9]|[4-9]\d|\d{3}),1-7$/.test(day) && /^\w+$/.test(weekday))
+    return `For the first such weekday of a month, write ${rewrite('*', `${weekday}#1`)}.`;
+  const dayRange = day.replace(/^[*?]/, '1-31');
+  const weekdayRange = weekday.replace(/^[*?]/, '0-6');
+  return `To require both, write ${rewrite(day, `+${weekdayRange}`)}. To accept either, write ${rewrite(dayRange, weekdayRange)}.`;
 };
