@@ -57,7 +57,7 @@ export const readCloudInit = async (session: Session, options: CloudInitOptions)
     password,
     sshKeys: sshKey && (await Promise.all(sshKey.map(readSshKeys))).flat(),
     useSavedKeys: savedKeys,
-    userDataBase64: typeof userData === 'string' ? (await readSmallFile(userData)).toString('base64') : undefined,
+    userDataBase64: typeof userData === 'string' ? await readUserData(userData, options) : undefined,
     networkConfig: typeof networkConfig === 'string' ? await readText(networkConfig) : undefined,
     allowInvalid,
   };
@@ -74,6 +74,18 @@ export const readSshKeys = async (fileOrKey: string): Promise<string[]> => {
   const problem = findKeyProblem(text);
   if (problem === null) return splitKeyLines(text);
   throw new AppError('INVALID_INPUT', { message: `${isKey ? 'the SSH key' : `the file ${fileOrKey}`} ${problem}` });
+};
+
+/** A byte order mark, or an ASCII character with its null byte. The pattern is for text in Latin-1. */
+const UTF_16_START = /^(\xff\xfe|\xfe\xff|.?\0)/s;
+
+/** Returns the file in Base64. Text in another encoding is rejected like any other file, with the way to convert it. */
+const readUserData = async (file: string, { allowInvalid }: CloudInitOptions): Promise<string> => {
+  const bytes = await readSmallFile(file);
+  // Compressed data and scripts with a payload are not text.
+  const isBinary = bytes.includes(0) && !UTF_16_START.test(bytes.toString('latin1', 0, 2));
+  if (!isBinary && !allowInvalid) decodeText(bytes, `the file ${file}`);
+  return bytes.toString('base64');
 };
 
 const readText = async (file: string): Promise<string> => decodeText(await readSmallFile(file), `the file ${file}`);
