@@ -1,6 +1,8 @@
 /** Asks the user to accept the consequences that a replica has found for a change. Every command uses this prompt. */
+
 import type { ConsentQuestion } from '@quorate/client/consent-batch';
 import { listMessages } from '@quorate/core/consequences/confirmation';
+import { AppError } from '@quorate/core/errors/app-error';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Terminal } from './terminal';
 
@@ -29,4 +31,17 @@ export const askInTerminal = async ({ terminal, signal, isJson, isAccepted }: Pr
   if (!terminal.isInteractive) return false;
   terminal.err(formatConsequences(question));
   return (await terminal.prompt('\nType "yes" to apply the change anyway: ', signal)).trim() === 'yes';
+};
+
+/**
+ * Like `askInTerminal`, for a single change.
+ * @throws AppError `CONSEQUENCES_NOT_ACCEPTED` if the user declines. It omits the consequences, which the prompt showed.
+ */
+export const askOrAbort = async (prompt: Prompt, question: ConsentQuestion): Promise<boolean> => {
+  const isAccepted = await askInTerminal(prompt, question);
+  if (isAccepted || !prompt.terminal.isInteractive) return isAccepted;
+  throw new AppError('CONSEQUENCES_NOT_ACCEPTED', {
+    message: 'you declined, so the change was not applied',
+    data: question,
+  });
 };

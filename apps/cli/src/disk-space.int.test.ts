@@ -25,6 +25,7 @@ it('asks before a disk is enlarged or added beyond the free space of its pool', 
     expect(err).toMatch(SHORTAGE);
     expect(err).toContain('CONSEQUENCES_NOT_ACCEPTED');
   }
+  expect((await quorate('vm resize web 5000G', { answer: 'n' })).err).toContain('you declined');
   expect(await listSizes()).toEqual([2]);
   await outputOf('vm disk create web 5000G --yes');
   expect(await listSizes()).toEqual([2, 5_000]);
@@ -37,7 +38,15 @@ it('asks in the plan of a manifest', async () => {
   const { status, out, err } = await quorate(`apply -f ${file}`);
   expect(status).not.toBe(0);
   expect(out + err).toMatch(SHORTAGE);
-  await outputOf(`apply -f ${file} --yes`);
+  expect(err).toMatch(/to fix: To accept this, run the command again with --yes\.\n$/);
+  for (const answer of ['n', 'No', ''])
+    expect(await quorate(`apply -f ${file}`, { answer })).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('you declined, so nothing was changed'),
+    });
+  expect((await quorate(`apply -f ${file}`, { answer: 'yse' })).err).toContain('did not match "yes"');
+  expect(await listSizes()).toEqual([2, 5_000]);
+  await outputOf(`apply -f ${file} --yes --wait`);
   expect(await listSizes()).toEqual([4_000, 5_000]);
 });
 

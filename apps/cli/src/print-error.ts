@@ -5,6 +5,10 @@ import { toProblem } from '@quorate/core/errors/problem';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { ManifestError } from './manifests/problems';
 
+/** A replica's hint for unaccepted consequences also explains the API's fields, which a command does not have. */
+const getHint = ({ code, hint }: AppError): string =>
+  code === 'CONSEQUENCES_NOT_ACCEPTED' ? 'To accept this, run the command again with --yes.' : hint;
+
 /** Formats an error for the terminal: its code and message, its causes, and a suggested fix. */
 export const formatErrorText = (error: AppError): string => {
   const [message = '', ...causes] = errorChain(error);
@@ -13,7 +17,7 @@ export const formatErrorText = (error: AppError): string => {
     `${error.code === 'OUTCOME_UNKNOWN' ? '' : 'error '}${error.code}: ${sanitizeLine(message)}`,
     ...causes.map((reason) => `  because: ${sanitizeLine(reason)}`),
     ...(typeof requestId === 'string' && error.code === 'INTERNAL' ? [`  request: ${requestId}`] : []),
-    `  to fix: ${sanitizeLine(error.hint)}`,
+    `  to fix: ${sanitizeLine(getHint(error))}`,
   ];
   return `${error instanceof ManifestError ? error.details : ''}${lines.join('\n')}\n`;
 };

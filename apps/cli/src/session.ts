@@ -8,7 +8,7 @@ import type { Environment } from '@quorate/kit/environment';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { CHECK_OUTCOME_MS, checkingNotice } from '@quorate/kit/terminal/unknown-outcome';
 import { createClient, type QuorateClient } from './client';
-import { askInTerminal } from './consent';
+import { askInTerminal, askOrAbort } from './consent';
 import { type ConnectionOptions, chooseConnection } from './context/connection';
 import { type ContextsFile, createContextsFile, getContext, withContext } from './context/contexts';
 import { getOutputFormat, type OutputOptions } from './output';
@@ -84,7 +84,13 @@ export const createSession = (deps: SessionDeps, options: GlobalOptions & { read
     serialize: deps.serialize ?? ((value) => `${JSON.stringify(value)}\n`),
     connect: async (overrides) => {
       const connection = await chooseConnection({ ...deps, contexts: await contexts.read() }, options);
-      const client = createClient({ ...connection, signal: deps.signal, checkOutcome, askConsent, ...overrides });
+      const client = createClient({
+        ...connection,
+        signal: deps.signal,
+        checkOutcome,
+        askConsent: (question) => askOrAbort(prompt, question),
+        ...overrides,
+      });
       if (connection.contextName !== null) connected = { client, contextName: connection.contextName };
       return client;
     },

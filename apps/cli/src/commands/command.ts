@@ -146,12 +146,13 @@ export const confirm = async (
       message: `${operation} requires confirmation, but the terminal is not interactive`,
       hint: `To confirm without a prompt, run the command again with ${flag}.`,
     });
-  const answer = await terminal.prompt(`\nType ${JSON.stringify(expected)} to ${action}: `, signal);
-  if (answer.trim() !== expected)
-    throw new AppError('CONFIRMATION_REQUIRED', {
-      message: `the confirmation did not match ${JSON.stringify(expected)}, so nothing was ${pastParticiple}`,
-      hint: 'Run the command again and type the confirmation exactly as shown, without the quotes.',
-    });
+  const answer = (await terminal.prompt(`\nType ${JSON.stringify(expected)} to ${action}: `, signal)).trim();
+  if (answer === expected) return;
+  const isDeclined = /^(no?)?$/i.test(answer);
+  throw new AppError('CONFIRMATION_REQUIRED', {
+    message: `${isDeclined ? 'you declined' : `the confirmation did not match ${JSON.stringify(expected)}`}, so nothing was ${pastParticiple}`,
+    hint: `To ${action}, run the command again and type ${JSON.stringify(expected)}, without the quotes.`,
+  });
 };
 
 /**
