@@ -41,6 +41,11 @@ test.describe('the overview', () => {
     await expect(host).toContainText(/Online.*Voter.*Quorum is kept · 1 VM stays down · 1 VM restarts/, WAIT);
     for (const name of ['Safety', 'Totals', 'Hosts', 'Recent activity'])
       await expect(page.getByRole('region', { name, exact: true })).toBeInViewport({ ratio: 1 });
+    await expect(page.getByRole('region', { name: 'Totals' }).getByRole('link', { name: /^Storage/ })).toContainText(
+      /% used.* of .* by all files.* allocated to VMs/,
+      WAIT,
+    );
+    await saveScreenshots(page, 'overview-totals');
     await expectAccessible(page);
   });
 

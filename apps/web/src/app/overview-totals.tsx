@@ -62,30 +62,15 @@ export const Totals = () => {
         >
           <span title="VMs that need no backup count as verified.">verified in the last {RECENT_BACKUP_DAYS} days</span>
         </Tile>
-        <UsageTile
-          icon={Cpu}
-          name="CPUs"
-          href="/hosts"
-          percent={cpuPercent}
-          amounts={summary?.cpus}
-          format={formatCount}
-        />
-        <UsageTile
-          icon={MemoryStick}
-          name="Memory"
-          href="/hosts"
-          percent={memoryPercent}
-          amounts={summary?.memoryBytes}
-          format={formatBytes}
-        />
-        <UsageTile
-          icon={HardDrive}
-          name="Storage"
-          href="/storage"
-          percent={storagePercent}
-          amounts={storage}
-          format={formatBytes}
-        />
+        <UsageTile icon={Cpu} name="CPUs" href="/hosts" percent={cpuPercent}>
+          {summary && describeAllocation(summary.cpus, formatCount)}
+        </UsageTile>
+        <UsageTile icon={MemoryStick} name="Memory" href="/hosts" percent={memoryPercent}>
+          {summary && describeAllocation(summary.memoryBytes, formatBytes)}
+        </UsageTile>
+        <UsageTile icon={HardDrive} name="Storage" href="/storage" percent={storagePercent}>
+          {storage && describeStorage(storage)}
+        </UsageTile>
       </ul>
     </section>
   );
@@ -155,24 +140,28 @@ const Tile = ({ href, children, ...heading }: TileProps) => (
   </li>
 );
 
-type UsageTileProps = Omit<TileProps, 'value' | 'children'> & {
-  readonly percent: number | null;
-  readonly amounts: Pick<VmSummary['storageBytes'], 'allocated' | 'total'> | undefined;
-  readonly format: (amount: number) => string;
-};
+const describeAllocation = ({ allocated, total }: VmSummary['cpus'], format: (amount: number) => string): string =>
+  `${format(allocated)}${total ? ` of ${format(total)}` : ''} allocated`;
 
-const UsageTile = ({ percent, amounts, format, ...tile }: UsageTileProps) => {
-  const { allocated = null, total = null } = amounts ?? {};
-  return (
-    <Tile {...tile} value={percent === null ? undefined : `${Math.round(percent)}% used`}>
-      {percent !== null && (
-        <ProgressBar
-          label={`${tile.name} used`}
-          percent={percent}
-          tone={percent > WARNING_PERCENT ? 'warning' : 'accent'}
-        />
-      )}
-      {allocated !== null && `${format(allocated)}${total ? ` of ${format(total)}` : ''} allocated`}
-    </Tile>
-  );
-};
+/** The used space includes everything on the file systems of the pools, so it can far exceed the VMs' disks. */
+const describeStorage = ({ allocated, used, total }: VmSummary['storageBytes']) => (
+  <span>
+    {total && used !== null ? `${formatBytes(used)} of ${formatBytes(total)} by all files` : null}
+    <span className="block">{formatBytes(allocated)} allocated to VMs</span>
+  </span>
+);
+
+type UsageTileProps = Omit<TileProps, 'value'> & { readonly percent: number | null };
+
+const UsageTile = ({ percent, children, ...tile }: UsageTileProps) => (
+  <Tile {...tile} value={percent === null ? undefined : `${Math.round(percent)}% used`}>
+    {percent !== null && (
+      <ProgressBar
+        label={`${tile.name} used`}
+        percent={percent}
+        tone={percent > WARNING_PERCENT ? 'warning' : 'accent'}
+      />
+    )}
+    {children}
+  </Tile>
+);
