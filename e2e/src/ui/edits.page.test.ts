@@ -5,7 +5,7 @@
 
 import { expect, type Page } from '@playwright/test';
 import { resetAndGoTo } from '../pages/all-pages';
-import { expectAccessibleAndResponsive } from '../pages/page-assertions';
+import { expectAccessibleAndResponsive, saveScreenshots } from '../pages/page-assertions';
 import { byButton, byMenu } from '../pages/submit-form';
 import { type TestReplica, test } from './testing/simulated-fixtures';
 
@@ -152,6 +152,13 @@ const flatten = (value: unknown, path = ''): Record<string, unknown> =>
 
 const getDialog = (page: Page) => page.getByRole('dialog');
 const getField = (page: Page, label: string) => getDialog(page).getByLabel(label, { exact: true });
+const expectNameTaken = async (page: Page, label: string, message: string): Promise<void> => {
+  const field = getField(page, label);
+  await expect(field).toHaveAccessibleDescription(`${message} Choose a different name.`);
+  await expect(field).toBeFocused();
+  await expect(field).toBeInViewport();
+  await expect(getDialog(page)).not.toContainText(/STALE_EDIT|CONFLICT/);
+};
 const press = (page: Page, label: string | RegExp) =>
   getDialog(page).getByRole('button', { name: label, exact: true }).click();
 
@@ -189,7 +196,7 @@ test.describe('dialogs that create and edit', () => {
     await byButton('Create key')(page);
     await getField(page, 'Key').fill(name);
     await press(page, 'Save');
-    await expect(getDialog(page)).toContainText(`Key ${name} already exists. Choose a different key.`);
+    await expectNameTaken(page, 'Key', `Key ${name} already exists.`);
     expect((await replica.api.kv.get.query({ key: name })).value).toBe('a=10\r\nc=3\r\nb=2\r\n');
   });
 
@@ -198,8 +205,21 @@ test.describe('dialogs that create and edit', () => {
     await resetAndGoTo(page, '/jobs?tab=schedules&new=1');
     await getField(page, 'Name').fill('nightly');
     await press(page, 'Create');
-    await expect(getDialog(page)).toContainText('Schedule nightly already exists. Choose a different name.');
+    await expectNameTaken(page, 'Name', 'Schedule nightly already exists.');
+    await saveScreenshots(page, 'name-taken');
+    await getField(page, 'Name').fill('weekly');
+    await expect(getDialog(page)).not.toContainText('already exists');
     expect(await api.schedules.get.query({ name: 'nightly' })).toEqual({ schedule });
+  });
+
+  test('reports the taken name of a snapshot at its field', async ({ page, replica: { api } }) => {
+    await api.vms.snapshot.mutate({ name: 'web', snapshot: 'before' });
+    await resetAndGoTo(page, '/vms?name=web&tab=snapshots');
+    await expect(page.getByRole('row', { name: 'before' })).toBeVisible();
+    await byButton('Create snapshot')(page);
+    await getField(page, 'Name').fill('before');
+    await press(page, 'Create');
+    await expectNameTaken(page, 'Name', 'Snapshot before already exists.');
   });
 
   test('does not replace an alert channel, however often the user tries', async ({ page, replica: { api } }) => {
@@ -209,7 +229,7 @@ test.describe('dialogs that create and edit', () => {
     for (const url of ['http://192.0.2.2/', 'http://192.0.2.3/']) {
       await getField(page, 'URL').fill(url);
       await press(page, 'Save');
-      await expect(getDialog(page)).toContainText('Alert channel pager already exists.');
+      await expectNameTaken(page, 'Name', 'Alert channel pager already exists.');
     }
     expect((await api.alerts.list.query()).channels).toContainEqual(channel);
   });

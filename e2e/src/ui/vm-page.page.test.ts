@@ -267,7 +267,8 @@ test.describe('the page of a VM', () => {
     await selectAction(page, 'draft', 'Rename…');
     await page.getByLabel('New name').fill('db1');
     await vmsPage.press('Rename');
-    await expect(getDialog(page)).toContainText('db1 already exists');
+    await expect(page.getByLabel('New name')).toHaveAccessibleDescription(/db1 already exists/);
+    await expect(page.getByLabel('New name')).toBeFocused();
     await page.getByLabel('New name').fill('report');
     await submit(page, 'Rename');
     await expect(page).toHaveURL(/name=report&tab=hardware$/);

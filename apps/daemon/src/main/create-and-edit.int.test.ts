@@ -5,6 +5,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { toClientError } from '@quorate/client/client-error';
 import { createQuorateClient } from '@quorate/client/quorate-client';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
+import { NAME_TAKEN } from '@quorate/core/errors/app-error';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { declaredProcedures } from '../api/router';
@@ -24,6 +25,8 @@ import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 /** The verbs with which a procedure can give a name to something. */
 const CREATES = /\.((create|add|put|import|upload|mount)([A-Z]\w*)?|set|clone|rename|snapshot|grant|mute)$/;
 const NAME_IS_TAKEN = /already/;
+/** These kinds have no name that the user chooses, have their own error code, or have a dialog that checks the name. */
+const WITHOUT_NAME_REASON = ['mutes', 'project members', 'VM disks', 'users', 'SSH keys', 'VM snapshots'];
 
 const procedures = declaredProcedures();
 const cases = Object.entries(EDIT_CASES).filter((entry): entry is [string, EditCase] => typeof entry[1] !== 'string');
@@ -96,7 +99,7 @@ describe.skipIf(installedQemu === null)('on a replica', () => {
     await rm(POOL_PATH, { recursive: true, force: true });
   });
 
-  describe.each(cases)('%s', (_, entry) => {
+  describe.each(cases)('%s', (kind, entry) => {
     const { create, edit, remove } = entry;
 
     it('accepts one of two concurrent creates, and rejects a later one without a change', async () => {
@@ -106,8 +109,9 @@ describe.skipIf(installedQemu === null)('on a replica', () => {
       expect(errors.map(({ message }) => message)).toEqual([expect.stringMatching(/already|busy/)]);
       const created = await read(entry);
       expect(created).toBeDefined();
-      const { message, hint } = await getRejection(create[results[0]?.status === 'rejected' ? 0 : 1]);
+      const { message, hint, data } = await getRejection(create[results[0]?.status === 'rejected' ? 0 : 1]);
       expect(message).toMatch(NAME_IS_TAKEN);
+      if (!WITHOUT_NAME_REASON.includes(kind)) expect(data).toMatchObject({ reason: NAME_TAKEN });
       expect(hint).not.toMatch(/modified/);
       expect(await read(entry)).toEqual(created);
     });
@@ -127,7 +131,8 @@ describe.skipIf(installedQemu === null)('on a replica', () => {
   });
 
   it.for(TAKEN_NAMES)('rejects a taken name in %s', async ([procedure, input]) => {
-    const { message, hint } = await getRejection([procedure, input]);
+    const { message, hint, data } = await getRejection([procedure, input]);
+    expect(data).toMatchObject({ reason: NAME_TAKEN });
     expect(message).toMatch(NAME_IS_TAKEN);
     expect(hint).not.toMatch(/modified/);
   });

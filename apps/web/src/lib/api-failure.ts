@@ -1,7 +1,7 @@
 // Converts errors from API calls to the form that the dashboard displays, and classifies them.
 
 import { toClientError } from '@quorate/client/client-error';
-import type { AppError } from '@quorate/core/errors/app-error';
+import { type AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { capitalizeSentence } from './format';
 import { replaceCommands } from './replace-commands';
@@ -20,6 +20,8 @@ export type ApiFailure = {
    * `unknown` after it has given up.
    */
   readonly outcome?: 'checking' | 'unknown';
+  /** Set if the request chose a name that is taken. */
+  readonly isNameTaken?: true;
 };
 
 export const toApiFailure = (thrown: unknown): ApiFailure => {
@@ -38,6 +40,7 @@ const fromAppError = (error: AppError): ApiFailure => {
     message: toSentence(replaceCommands(error.message)),
     hint: getDashboardHint(error.code) ?? replaceCommands(error.hint),
     requestId: String(requestId),
+    ...((error.data.reason === NAME_TAKEN || error.code === 'USER_NAME_TAKEN') && { isNameTaken: true }),
   };
 };
 

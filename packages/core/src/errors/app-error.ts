@@ -10,6 +10,9 @@ export type AppErrorOptions = {
   readonly data?: Readonly<Record<string, unknown>>;
 };
 
+/** The `data.reason` of an error that rejects a new name because it is taken. The codes of these errors differ. */
+export const NAME_TAKEN = 'name-taken';
+
 /** The error class for all Quorate errors. Match on `code`, never on the message. */
 export class AppError extends Error {
   readonly code: ErrorCode;

@@ -1,7 +1,7 @@
 /** Validates a request to create or change a network, and fills in its defaults. */
 
 import type { NetworkSpec, UpdateNetworkInput } from '@quorate/core/api/networks';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
 import {
   getNatAddresses,
   ipv4ToNumber,
@@ -124,6 +124,7 @@ const requireUsableName = ({ name, project, type }: NetworkRequest, others: read
     throw new AppError('CONFLICT', {
       message: `network ${other.name} already exists`,
       hint: 'Choose a different name. The name of a bridge network is reserved in all projects.',
+      data: { reason: NAME_TAKEN },
     });
 };
 

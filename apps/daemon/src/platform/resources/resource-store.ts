@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import type { ResourceKind } from '@quorate/core/api/resources';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
 import type { Metadata } from '@quorate/core/resources/metadata';
 import { getLocalName, isFullNameIn, parseFullName } from '@quorate/core/resources/names';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
@@ -184,6 +184,7 @@ const createRecordAccess = <R extends ResourceRecord, Report, Index extends stri
       throw new AppError('CONFLICT', {
         message: `${definition.kind.noun} ${newName} already exists`,
         hint: 'Choose a different name.',
+        data: { reason: NAME_TAKEN },
       });
     // A status does not follow its resource to another project, because its messages can name other resources.
     const copiesStatus = newName !== name && current !== null && current.metadata.project === project;

@@ -2,14 +2,14 @@
 import { createHash } from 'node:crypto';
 import type { WriteConditions } from '@quorate/core/api/write-conditions';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
 
 type Target = {
   /** The record as the subject of a sentence, such as "schedule nightly". */
   readonly subject: string;
   /** The record that the write compares its revision with, or null if there is none. */
   readonly current: { readonly etag?: string | undefined } | null;
-  /** What to do if the record exists. The default suits a record whose name the user chooses. */
+  /** What to do if the record exists. Omit it for a record whose name the user chooses. */
   readonly hint?: string;
 };
 
@@ -21,11 +21,15 @@ type Target = {
  */
 export const requireConditions = (
   { ifMatch, ifNoneMatch }: WriteConditions,
-  { subject, current, hint = 'Choose a different name.' }: Target,
+  { subject, current, hint }: Target,
 ): void => {
   const data = { etag: current?.etag ?? null };
   if (ifNoneMatch !== undefined && current !== null)
-    throw new AppError('STALE_EDIT', { message: `${subject} already exists`, hint, data });
+    throw new AppError('STALE_EDIT', {
+      message: `${subject} already exists`,
+      hint: hint ?? 'Choose a different name.',
+      data: hint === undefined ? { ...data, reason: NAME_TAKEN } : data,
+    });
   if (ifMatch === undefined) return;
   if (current === null)
     throw new AppError('STALE_EDIT', {

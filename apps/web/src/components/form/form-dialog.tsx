@@ -5,8 +5,8 @@ import { useProject } from '../../lib/project-context';
 import { ActionDialog, type ActionProps } from '../action-dialog';
 import { ComputeFailure } from '../compute-components';
 import { useRuleDisabledReason } from '../page-context';
-import { type FieldProps, FormText } from './fields';
 import { Form } from './form';
+import { TakenNameContext, useTakenName } from './name-field';
 
 type FormDialogProps<Values extends FieldValues, Input> = ActionProps & {
   readonly form: UseFormReturn<Values, unknown, Input>;
@@ -20,8 +20,8 @@ type FormDialogProps<Values extends FieldValues, Input> = ActionProps & {
 };
 
 /**
- * A dialog that contains one form, submits it as one change, and shows the server's error below the fields. The default
- * `rule` is `developer`.
+ * A dialog that contains one form, submits it as one change, and shows the server's error below the fields, or at the
+ * `NameField` if the name is taken. The default `rule` is `developer`.
  */
 export const FormDialog = <Values extends FieldValues, Input>({
   form,
@@ -36,6 +36,7 @@ export const FormDialog = <Values extends FieldValues, Input>({
   ...dialog
 }: FormDialogProps<Values, Input>) => {
   const formId = useId();
+  const { takenName, otherFailure } = useTakenName(failure);
   const reason = useRuleDisabledReason(rule, useProject()) ?? disabledReason;
   return (
     <ActionDialog
@@ -53,12 +54,12 @@ export const FormDialog = <Values extends FieldValues, Input>({
         isBlocked={reason !== null || isPending}
         onSubmit={onSubmit}
       >
-        {children}
+        <TakenNameContext value={takenName}>{children}</TakenNameContext>
       </Form>
       {afterForm}
-      {failure && (
+      {otherFailure && (
         <div ref={scrollIntoView}>
-          <ComputeFailure failure={failure} errorTitle={errorTitle} />
+          <ComputeFailure failure={otherFailure} errorTitle={errorTitle} />
         </div>
       )}
     </ActionDialog>
@@ -66,8 +67,3 @@ export const FormDialog = <Values extends FieldValues, Input>({
 };
 
 const scrollIntoView = (element: HTMLElement | null): void => element?.scrollIntoView({ block: 'nearest' });
-
-/** The name of a VM, a storage pool, a network or a snapshot. */
-export const NameField = <Values extends FieldValues, Input>(
-  props: FieldProps<Values, Input> & { readonly label?: string },
-) => <FormText label="Name" mono required autoComplete="off" autoCapitalize="none" spellCheck={false} {...props} />;

@@ -5,6 +5,7 @@ import { Controller } from 'react-hook-form';
 import { FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { toOptional } from '../../components/form/form-rules';
+import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useApiMutation } from '../../lib/use-api-mutation';
@@ -46,7 +47,6 @@ export const CreateUserDialog = ({ disabledReason, onClose }: CreateUserDialogPr
       />
     );
 
-  const isNameTaken = creation.failure?.code === 'USER_NAME_TAKEN';
   return (
     <FormDialog
       form={form}
@@ -56,22 +56,17 @@ export const CreateUserDialog = ({ disabledReason, onClose }: CreateUserDialogPr
       icon={UserPlus}
       rule={null}
       disabledReason={disabledReason}
-      mutation={isNameTaken ? { isPending: false, failure: null } : creation}
+      mutation={creation}
       errorTitle="Failed to create the user"
       onSubmit={(input) => creation.mutate(input)}
       onClose={onClose}
     >
-      <FormText
+      <NameField
         control={control}
         name="userName"
         label="Username"
         hint="The name used to sign in. It cannot be changed later."
-        autoComplete="off"
-        autoCapitalize="none"
-        spellCheck={false}
-        required
         maxLength={64}
-        externalError={isNameTaken ? creation.failure?.message : null}
       />
       <FormText
         control={control}

@@ -10,6 +10,7 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { toList, toOptional } from '../../components/form/form-rules';
+import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { rebaseEdit } from '../../lib/edit';
@@ -135,9 +136,7 @@ export const ChannelDialog = ({
       onSubmit={(input) => put.mutate(toRequest(input))}
       onClose={onClose}
     >
-      {existing === null && (
-        <FormText control={control} name="name" label="Name" required hint="Use lowercase, for example on-call." />
-      )}
+      {existing === null && <NameField control={control} name="name" hint="Use lowercase, for example on-call." />}
       <TargetFields savedOrigin={getSavedOrigin(draft.kind)} />
       <FilterFields />
     </FormDialog>

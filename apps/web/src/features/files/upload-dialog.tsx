@@ -1,8 +1,8 @@
 import { UploadFileInputSchema } from '@quorate/core/api/files';
 import { Upload } from 'lucide-react';
 import { useState } from 'react';
-import { FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
+import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { UploadProgress, useUpload } from '../../components/upload';
 import { formatBytes } from '../../lib/format';
@@ -56,15 +56,7 @@ export const UploadDialog = ({
             mutation.reset();
           }}
         />
-        <FormText
-          control={control}
-          name="name"
-          label="Name"
-          mono
-          required
-          autoComplete="off"
-          hint="Allowed characters: letters, digits and _ . + @ -"
-        />
+        <NameField control={control} name="name" hint="Allowed characters: letters, digits and _ . + @ -" />
       </fieldset>
       {mutation.isPending && <UploadProgress {...progress} />}
     </FormDialog>

@@ -4,8 +4,9 @@ import type { KvEntry } from '@quorate/core/api/kv';
 import { PutKvInputSchema } from '@quorate/core/api/kv';
 import { Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { FormText, FormTextArea } from '../../components/form/fields';
+import { FormTextArea } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
+import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useApiMutation } from '../../lib/use-api-mutation';
@@ -46,13 +47,10 @@ export const KeyDialog = ({ existing, onClose }: CloseProps & { readonly existin
       onClose={onClose}
     >
       {existing === null && (
-        <FormText
+        <NameField
           control={control}
           name="key"
           label="Key"
-          mono
-          required
-          autoComplete="off"
           hint="A slash-separated path, for example db/main/primary."
         />
       )}

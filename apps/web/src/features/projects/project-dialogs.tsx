@@ -10,6 +10,7 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckboxList, FormText, FormTextArea } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { toList, toNumber } from '../../components/form/form-rules';
+import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useComputeMutation, usePools } from '../../lib/compute-queries';
@@ -97,14 +98,9 @@ export const ProjectDialog = ({ project, onClose }: ProjectDialogProps) => {
       onClose={onClose}
     >
       {project === null && (
-        <FormText
+        <NameField
           control={control}
           name="name"
-          label="Name"
-          mono
-          required
-          autoComplete="off"
-          autoCapitalize="none"
           hint="Use up to 20 lowercase letters, digits and hyphens. The name cannot be changed later."
         />
       )}

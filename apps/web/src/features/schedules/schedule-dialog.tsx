@@ -2,8 +2,9 @@ import type { Schedule } from '@quorate/core/api/schedules';
 import { useQueryClient } from '@tanstack/react-query';
 import { CalendarPlus, Save } from 'lucide-react';
 import { useNow } from '../../components/clock';
-import { FormSelect, FormSwitch, FormText } from '../../components/form/fields';
+import { FormSelect, FormSwitch } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
+import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { JobDraftFields } from '../../components/jobs/job-draft-fields';
 import { memberLabel, sortMembers } from '../../components/member-label';
@@ -77,19 +78,7 @@ export const ScheduleDialog = ({ existing, latest, disabledReason, onClose, onDo
       onSubmit={save}
       onClose={onClose}
     >
-      {!existing && (
-        <FormText
-          control={control}
-          name="name"
-          label="Name"
-          mono
-          placeholder="nightly-report"
-          autoCapitalize="none"
-          autoComplete="off"
-          spellCheck={false}
-          maxLength={63}
-        />
-      )}
+      {!existing && <NameField control={control} name="name" placeholder="nightly-report" maxLength={63} />}
       <TimingFields />
       <JobDraftFields
         replicas={sortMembers(status.members)

@@ -3,7 +3,8 @@ import { Plus } from 'lucide-react';
 import { useState } from 'react';
 import { ComputeFailure } from '../../components/compute-components';
 import { FormTextArea } from '../../components/form/fields';
-import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { FormDialog } from '../../components/form/form-dialog';
+import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { Help } from '../../components/help';
 import { ListState } from '../../components/list-state';
@@ -79,9 +80,13 @@ export const SshKeysPanel = () => {
 
 const AddSshKeyDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const api = useApi();
+  const saved = useSavedSshKeys().data?.keys ?? [];
   const { form, control, values } = useApiForm({
     schema: CreateSshKeyInputSchema,
     defaultValues: { name: '', publicKey: '' },
+    check: ({ name }) => ({
+      name: saved.some((key) => key.name === name) ? `SSH key ${name} already exists. Choose a different name.` : null,
+    }),
     toInput: (draft) => draft,
   });
   const add = useComputeMutation({

@@ -4,6 +4,7 @@ import { Disc } from 'lucide-react';
 import { useEffect, useRef, useState } from 'react';
 import { FormSegmented, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
+import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useToFullName } from '../../components/project-components';
 import { useApi } from '../../lib/api-context';
@@ -122,13 +123,9 @@ export const AddImageDialog = ({
             />
           </>
         )}
-        <FormText
+        <NameField
           control={control}
           name="name"
-          label="Name"
-          mono
-          required
-          autoComplete="off"
           onValue={() => {
             isNameEdited.current = true;
           }}

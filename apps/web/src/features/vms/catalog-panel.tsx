@@ -16,6 +16,7 @@ import { ConfirmDialog } from '../../components/confirm-dialog';
 import { DocumentLink } from '../../components/document-link';
 import { FormText, FormTextArea } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
+import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
@@ -235,7 +236,7 @@ const CatalogDialog = ({ catalog, onClose }: CatalogDialogProps) => {
       onSubmit={(input) => save.mutate(toRequest(input))}
       onClose={onClose}
     >
-      {!catalog && <FormText control={control} name="name" label="Name" mono required />}
+      {!catalog && <NameField control={control} name="name" />}
       <FormText
         control={control}
         name="url"

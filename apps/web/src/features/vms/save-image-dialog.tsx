@@ -3,8 +3,9 @@ import type { Vm } from '@quorate/core/api/vms';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { toFullName } from '@quorate/core/resources/names';
 import { Disc } from 'lucide-react';
-import { FormSelect, FormText } from '../../components/form/fields';
+import { FormSelect } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
+import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
@@ -42,13 +43,10 @@ export const SaveImageDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
       onSubmit={(input) => save.mutate(withFullName(input, (name) => toFullName(name, vm.metadata.project, 'image')))}
       onClose={onClose}
     >
-      <FormText
+      <NameField
         control={control}
         name="name"
         label="Name of the image"
-        mono
-        required
-        autoComplete="off"
         hint="Use lowercase letters, digits, dots, underscores and hyphens."
       />
       {disks.length > 1 && <FormSelect control={control} name="disk" label="Disk" options={disks} />}

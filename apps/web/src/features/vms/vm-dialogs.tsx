@@ -11,7 +11,8 @@ import * as z from 'zod';
 import { vmPagePath } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormText } from '../../components/form/fields';
-import { FormDialog, NameField } from '../../components/form/form-dialog';
+import { FormDialog } from '../../components/form/form-dialog';
+import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
@@ -146,6 +147,11 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
   const { form, control } = useApiForm({
     schema: z.object({ snapshot: ComputeNameSchema, memory: z.boolean() }),
     defaultValues: { snapshot: findUnusedName('snapshot', existingNames), memory: false },
+    check: ({ snapshot }) => ({
+      snapshot: existingNames.includes(snapshot)
+        ? `Snapshot ${snapshot} already exists. Choose a different name.`
+        : null,
+    }),
     toInput: ({ snapshot, memory }) => ({ snapshot, memory: memory && !isOff(vm) }),
   });
   const create = useComputeMutation({

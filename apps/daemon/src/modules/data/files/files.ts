@@ -11,7 +11,7 @@ import type {
   ListFilesOutput,
   StoredFile,
 } from '@quorate/core/api/files';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import { raceAbort } from '@quorate/kit/abort';
 import type { ByteRange, TransferDirection, TransferTickets } from '@quorate/kit/transfer-tickets';
@@ -274,7 +274,7 @@ const beginUpload = async (
       throw new AppError('CONFLICT', {
         message: `file ${name} already exists with different content${file?.record.phase === 'uploading' ? ' (its upload is incomplete)' : ''}`,
         hint: 'Delete the existing file first, or upload under a different name.',
-        data: { name },
+        data: { name, reason: NAME_TAKEN },
       });
     requireLimits(deps, requested, snapshot);
     requireDiskSpace(requested, replicas);

@@ -1,5 +1,5 @@
 /** Decides a group of key-value changes in memory, one after the other, and collects their combined effect. */
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import type { AuditedChange, Outcome } from '../../../platform/store/group-member';
 import { encodeEntry, type KvRecord, type KvState, type KvUpdate, type StoredEntry } from './store';
@@ -94,7 +94,11 @@ const findConflict = ({ key, value, ifVersion }: KvChange, current: StoredEntry 
   if (ifVersion === undefined || ifVersion === version) return null;
   const data = { key, version };
   if (ifVersion === 0)
-    return new AppError('STALE_EDIT', { message: `key ${key} already exists`, hint: 'Choose a different key.', data });
+    return new AppError('STALE_EDIT', {
+      message: `key ${key} already exists`,
+      hint: 'Choose a different key.',
+      data: { ...data, reason: NAME_TAKEN },
+    });
   const actual = current === null ? 'does not exist' : `is at version ${version ?? 'unknown'}`;
   return new AppError('STALE_EDIT', {
     message: `key ${key} ${actual}, but the request requires version ${ifVersion}`,

@@ -3,7 +3,7 @@
  * have read the allocation guard, and write the result with that guard.
  */
 
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
 import type { LoadBalancerSpec } from '@quorate/core/networks/load-balancer';
 import {
   type AddressIndex,
@@ -33,6 +33,7 @@ const nameInUseError = (user: string, network: string): AppError =>
   new AppError('IN_USE', {
     message: `${user} already has this name in network ${network}`,
     hint: 'Choose a different name. VMs and load balancers share the DNS names of their network.',
+    data: { reason: NAME_TAKEN },
   });
 
 /** Returns an address index that also contains the addresses of load balancers. */

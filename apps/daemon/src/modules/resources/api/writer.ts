@@ -6,7 +6,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import type { NewMetadata, ResourceKind, SetMetadataInput, UpdateMetadata } from '@quorate/core/api/resources';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT, getLabelFields, type Labels, MAX_LABELS } from '@quorate/core/resources/metadata';
 import { isFullNameIn } from '@quorate/core/resources/names';
 import { requireConsent } from '../../../platform/consent/consent';
@@ -90,7 +90,7 @@ export const alreadyExistsError = ({ noun }: ResourceKind, name: string): AppErr
   new AppError('CONFLICT', {
     message: `${noun} ${name} already exists`,
     hint: 'Choose a different name.',
-    data: { name },
+    data: { name, reason: NAME_TAKEN },
   });
 
 /** For the plan of a deletion that needs the record. Throws `RECORD_UNREADABLE` instead of returning null. */

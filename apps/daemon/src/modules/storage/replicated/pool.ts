@@ -1,6 +1,6 @@
 /** Keeps the ordinary RBD storage pool through which VMs use the replicated storage. */
 import { poolKind } from '@quorate/core/api/pools';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
 import { CEPH_MONITOR_PORT, CEPH_POOL } from '@quorate/core/storage/ceph';
 import { RECOVERY_USER } from '@quorate/core/storage/keys';
 import { cephSecretContext } from '@quorate/core/storage/rbd';
@@ -115,6 +115,7 @@ export const requirePoolName = async (
     throw new AppError('CONFLICT', {
       message: `storage pool ${pool} already exists`,
       hint: 'Choose another name with --pool.',
+      data: { reason: NAME_TAKEN },
     });
 };
 

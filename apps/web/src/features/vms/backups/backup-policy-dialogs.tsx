@@ -4,7 +4,8 @@ import { type VmBackupPolicy, vmBackupPolicyKind } from '@quorate/core/api/vm-ba
 import { CalendarClock, Trash2 } from 'lucide-react';
 import { ConfirmDialog } from '../../../components/confirm-dialog';
 import { FormCheckbox, FormSelect, FormText } from '../../../components/form/fields';
-import { FormDialog, NameField } from '../../../components/form/form-dialog';
+import { FormDialog } from '../../../components/form/form-dialog';
+import { NameField } from '../../../components/form/name-field';
 import { useApiForm } from '../../../components/form/use-api-form';
 import { useVmChoice, VmChoiceFields } from '../../../components/form/vm-choice';
 import { checkVmChoice } from '../../../components/form/vm-choice-draft';

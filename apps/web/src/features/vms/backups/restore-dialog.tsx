@@ -12,9 +12,10 @@ import { ActionDialog } from '../../../components/action-dialog';
 import { ComputeFailure, JobNotice, vmPagePath } from '../../../components/compute-components';
 import { ReadFailure } from '../../../components/failure-notice';
 import { AdvancedOptions } from '../../../components/form/advanced-options';
-import { FormCheckbox, FormText } from '../../../components/form/fields';
+import { FormCheckbox } from '../../../components/form/fields';
 import { Form } from '../../../components/form/form';
 import { toOptional } from '../../../components/form/form-rules';
+import { NameField, TakenNameContext, useTakenName } from '../../../components/form/name-field';
 import { useApiForm } from '../../../components/form/use-api-form';
 import { TimeText } from '../../../components/time-text';
 import { useApi, useTRPC } from '../../../lib/api-context';
@@ -141,6 +142,7 @@ const useRestoreCopy = (backup: VmBackup, showVm: (name: string) => void): Choic
     },
     onSuccess: ({ name }) => showVm(name),
   });
+  const { takenName, otherFailure } = useTakenName(restore.failure);
   const hint = backup.isOrphaned
     ? `Enter ${getLocalName(vm)} to restore the deleted VM with its ID, addresses and HA setting.`
     : 'The new VM gets its own addresses. The original is not changed.';
@@ -152,15 +154,9 @@ const useRestoreCopy = (backup: VmBackup, showVm: (name: string) => void): Choic
       isBlocked={restore.isPending}
       onSubmit={(input) => restore.mutate({ ...input, as: toFullName(input.as, project) })}
     >
-      <FormText
-        control={control}
-        name="as"
-        label="Name of the new VM"
-        hint={hint}
-        mono
-        required
-        autoCapitalize="none"
-      />
+      <TakenNameContext value={takenName}>
+        <NameField control={control} name="as" label="Name of the new VM" hint={hint} />
+      </TakenNameContext>
       <FormCheckbox control={control} name="start">
         Start the new VM
       </FormCheckbox>
@@ -183,7 +179,7 @@ const useRestoreCopy = (backup: VmBackup, showVm: (name: string) => void): Choic
       </AdvancedOptions>
     </Form>
   );
-  const notice = <ComputeFailure failure={restore.failure} errorTitle="Failed to restore the backup" />;
+  const notice = <ComputeFailure failure={otherFailure} errorTitle="Failed to restore the backup" />;
   return { verb: 'Restore', variant: 'primary', busy: restore.isPending, action: { formId }, notice, children };
 };
 
