@@ -114,7 +114,7 @@ const inspectSettings = (settings: SeedSettings, options: CheckOptions): CheckRe
     return { settings: { ...settings, userDataBase64: userData?.base64 ?? null, networkConfig }, warnings };
   throw new AppError('INVALID_INPUT', {
     message: error.message,
-    hint: 'To use it anyway, pass --allow-invalid (allowInvalid in the API and in manifests, allow_invalid in OpenTofu).',
+    hint: 'Correct the file. To use it unchanged, pass --allow-invalid (allowInvalid in the API and in manifests, allow_invalid in OpenTofu).',
     data: { reason: error.code },
   });
 };

@@ -4,7 +4,7 @@
  */
 import type { ImportVmInput, PlanVmImportInput, VmImportPlan } from '@quorate/core/api/vm-import';
 import type { VmTask } from '@quorate/core/api/vms';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
 import { getRequiredCapabilities } from '@quorate/core/placement/capabilities';
 import { isAllowed } from '@quorate/core/projects/project-limits';
 import { getPoolCapabilities, LOCAL_POOL } from '@quorate/core/storage/pool-types';
@@ -41,7 +41,7 @@ const importedBeforeError = (name: string): AppError =>
   new AppError('CONFLICT', {
     message: `VM ${name} already exists`,
     hint: 'If that VM is a trial copy of this source, delete it first. Otherwise, choose a different name.',
-    data: { name },
+    data: { name, reason: NAME_TAKEN },
   });
 
 /** Returns the size of a disk, which the job raises if the disk's image is larger. */
