@@ -97,6 +97,16 @@ describe.skipIf(installedQemu === null)('a named device', { timeout: 120_000 }, 
     await expect.poll(hasCheck, { timeout: 60_000, interval: 500 }).toBe(true);
   });
 
+  it('gets hardware with data from a manifest only with consent', async () => {
+    const disk = { ...HARDWARE, address: '1-3', id: '0000:0002', contents: 'ext4 on /dev/sdb' };
+    host.handlers.listDevices = async () => ({ pciProblem: null, devices: [disk] });
+    const documents = [toDocument('Device', 'disk', { type: 'usb', mappings: [{ node: 'n1', id: disk.id }] })];
+    const { consequences, confirmation } = await admin.plan(documents);
+    expect(consequences).toMatchObject([{ type: 'disk-data-exposed' }]);
+    await admin.apply(documents, { acceptConsequences: confirmation });
+    await mutate('devices.delete', { name: 'disk' });
+  });
+
   it('stays with a VM whose manifest omits its devices, and is free again after an empty list', async () => {
     expect((await admin.plan([vm({})])).resources).toMatchObject([{ action: 'none' }]);
     await admin.apply([vm({ devices: [] })]);

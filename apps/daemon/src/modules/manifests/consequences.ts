@@ -40,6 +40,8 @@ export const findConsequences = async (
   const consequences: Consequence[] = [];
   for (const { kind, action, current, desired } of changed) {
     await context.parsing.pause();
+    if (current === undefined && desired !== undefined)
+      consequences.push(...((await getHandler(kind).listCreationConsequences?.(desired, context)) ?? []));
     if (current === undefined) continue;
     const change = { current, desired, isReplacement: action === 'replace' };
     consequences.push(...((await getHandler(kind).listConsequences?.(change, context)) ?? []));

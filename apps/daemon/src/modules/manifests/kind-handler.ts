@@ -122,6 +122,8 @@ export type KindHandler<Kind extends ManifestKind> = {
   listLostSecrets?(replacement: Described<Kind>, context: PlanContext): Promise<readonly FieldPath[]>;
   /** Returns what the user must accept, apart from the losses of protection that `consequences.ts` derives. */
   listConsequences?(change: ResourceChange<Kind>, context: PlanContext): Consequence[] | Promise<Consequence[]>;
+  /** Like `listConsequences`, for a resource that does not exist yet. */
+  listCreationConsequences?(resource: Described<Kind>, context: PlanContext): Promise<Consequence[]>;
   /** The first step must set the labels and the description. */
   create(resource: Described<Kind>, context: PlanContext): readonly Step[] | Promise<readonly Step[]>;
   update(update: Update<Kind>, context: PlanContext): readonly Step[] | Promise<readonly Step[]>;

@@ -76,6 +76,19 @@ const requireReservationsKept = ({ name, before, spec }: Change, inventory: VmIn
   }
 };
 
+/** Predicts the consequences of a save, without a write. If a host cannot be asked, the save itself fails. */
+const createPrediction =
+  ({ resources }: WriterContext, calls: HostCalls) =>
+  async (name: string, spec: DeviceDefinition, signal: AbortSignal): Promise<Consequence[]> => {
+    const before = (await readDeviceDefinitions(resources, signal)).get(name)?.mappings ?? [];
+    const mappings = spec.mappings.filter((mapping) => !before.some((old) => isSameMapping(old, mapping)));
+    const added = new Map([[name, { ...spec, mappings }]]);
+    const inspect = async (node: string) =>
+      listExposedData(listMappings(added, node), await calls(node).call('listDevices', {}, signal));
+    const results = await Promise.allSettled([...new Set(mappings.map(({ node }) => node))].map(inspect));
+    return results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
+  };
+
 /** Creates the API services. Their mutations also throw the errors of a call to a host with a new mapping. */
 export const createDevicesServices = (context: WriterContext, { calls, listHosts, refresh }: DevicesDeps) => {
   const { resources } = context;
@@ -184,6 +197,6 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
     );
     return { name, ...host, devices: host.devices.map((entry) => ({ ...entry, device: names.get(entry) ?? null })) };
   };
-  return { devices, hostDevices: { list } };
+  return { devices, hostDevices: { list, listConsequences: createPrediction(context, calls) } };
 };
 export type DevicesServices = ReturnType<typeof createDevicesServices>;

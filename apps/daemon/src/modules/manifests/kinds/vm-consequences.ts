@@ -36,8 +36,10 @@ export const listVmConsequences = async (
     const pool = listDiskPools(desired, context)[index] ?? '';
     return { pool, addedBytes: Math.max(0, toBytes(size) - toBytes(kept?.size ?? '0B')) };
   });
+  const changesPower = !isReplacement && before.powerState !== desired.spec.powerState;
   return [
     ...unknown,
+    ...(changesPower ? context.services.vms.listPowerConsequences(name) : []),
     ...(await context.services.vms.listSpaceConsequences(name, growth, context.signal)),
     ...(stops ? [vmStops(name)] : []),
     ...(before.ha && !keepsHa ? [haEnds(name)] : []),

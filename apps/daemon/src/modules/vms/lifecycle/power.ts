@@ -27,6 +27,7 @@ import {
   withOutcome,
 } from '../state/task-handler';
 import { storeStatus, type TaskContext } from '../state/tasks';
+import { listRedefinitionConsequences } from '../state/unreported-vms';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import { provideIso, resolveIsos } from './isos';
 import { requireRebootable, requireUsableBridges } from './reboot';
@@ -79,6 +80,10 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
       return { ...bootOnce, record: starting, power, allocationGuard: inventory.allocationGuard };
     }),
     stop: defineChange('vm.stop', planStop),
+    listPowerConsequences: (name: string) => {
+      const vm = deps.store.cache.get(name);
+      return vm === undefined ? [] : listRedefinitionConsequences(deps, vm);
+    },
     reboot: defineOperation('vm.reboot', async (stored, { wait = SHUTDOWN_TIMEOUT_MS }: RebootVmInput, signal) => {
       await requireRebootable(deps, stored, signal);
       const record = await withCurrentNetworks(deps, stored, signal);
