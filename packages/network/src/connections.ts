@@ -68,18 +68,37 @@ export const importConnections = async (
   return null;
 };
 
-const selectEntries = (text: string, model: NetworkModel | undefined, { mac }: Nic): string => {
+/** Returns true if the NIC has opened a TCP connection to the outside that is still established. */
+export const hasOutsideConnection = async (host: Host, model: NetworkModel | undefined, nic: Nic): Promise<boolean> => {
+  const addresses = classifyAddresses(model, nic);
+  if (addresses === null) return false;
+  const text = await host.run(`network-${nic.vni}`, ['conntrack', '--dump', '-p', 'tcp', '--state', 'ESTABLISHED']);
+  return text
+    .matchAll(/^tcp .*? src=(\S+) dst=(\S+)/gm)
+    .some(([, source = '', destination = '']) => addresses.isOwn(source) && !addresses.isInside(destination));
+};
+
+/** Returns tests for the NIC's addresses and for those of its network, or null if the network has no such NIC. */
+const classifyAddresses = (model: NetworkModel | undefined, { mac }: Nic) => {
   const overlay = model?.getOverlay();
   const [member] = model?.findMembers('mac', mac) ?? [];
-  if (!overlay || !member?.address) return '';
+  if (!overlay || !member?.address) return null;
   const own = [`${member.address}/32`, `${getEui64Address(overlay.ipv6Cidr, mac)}/128`];
   const floating = new Set(member.floatingAddresses);
   const isIn = (blocks: readonly string[]) => (address: string) =>
     isIP(address) !== 0 && blocks.some((block) => cidrContains(block, address));
+  return {
+    isOwn: (address: string) => floating.has(address) || isIn(own)(address),
+    isInside: isIn([overlay.cidr, overlay.ipv6Cidr, PROXY_CIDR]),
+  };
+};
+
+const selectEntries = (text: string, model: NetworkModel | undefined, nic: Nic): string => {
+  const addresses = classifyAddresses(model, nic);
+  if (addresses === null) return '';
   const entries = text.split('\n').filter((line) => {
-    const addresses = ENTRY.exec(line)?.slice(1, 3) ?? [];
-    const isOwn = addresses.some((address) => floating.has(address) || isIn(own)(address));
-    return isOwn && addresses.every(isIn([overlay.cidr, overlay.ipv6Cidr, PROXY_CIDR]));
+    const ends = ENTRY.exec(line)?.slice(1, 3) ?? [];
+    return ends.some(addresses.isOwn) && ends.every(addresses.isInside);
   });
   return entries
     .slice(0, MAX_ENTRIES)

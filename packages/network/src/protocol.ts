@@ -108,6 +108,8 @@ export const CALLS = {
   /** Returns the tracked connections of a NIC inside its network, for `importConnections` on a migration's target. */
   exportConnections: { input: GuestSchema, output: z.string() },
   importConnections: { input: GuestSchema.extend({ connections: z.string() }), output: z.null() },
+  /** Returns true if a NIC has opened a TCP connection to the outside, which a migration would reset. */
+  hasOutsideConnection: { input: GuestSchema, output: z.boolean() },
   /** Connects to a guest's TCP port from the proxy address. An error has the system's error code in `data.reason`. */
   dial: {
     input: z.object({ vni: VniSchema, address: z.ipv4(), port: z.number().int().min(1).max(65_535) }),

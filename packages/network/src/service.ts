@@ -9,7 +9,7 @@ import type { Logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';
 import { detectCapabilities } from './capabilities';
-import { exportConnections, importConnections } from './connections';
+import { exportConnections, hasOutsideConnection, importConnections } from './connections';
 import { createDialer } from './dialer';
 import { detectTracking, type Tracking } from './firewall/tracking';
 import { type Host, openHost } from './host';
@@ -191,6 +191,7 @@ const createService = async (host: Host, options: ServiceOptions) => {
     counters: () => readCounters(host, reconciler?.getSettings().ports ?? []),
     exportConnections: (nic) => exportConnections(host, findModel(nic.vni), nic),
     importConnections: (input) => importConnections(host, findModel(input.vni), input),
+    hasOutsideConnection: (nic) => hasOutsideConnection(host, findModel(nic.vni), nic),
     dial: createDialer(host, signal),
   };
   const drain = async (): Promise<void> => {

@@ -93,17 +93,12 @@ scenario('a VM that has relieved its host does not return when its job has ended
   assert.equal((await listMoves(cluster)).length, 1);
 });
 
-scenario('a VM that reaches the outside through an overlay network moves only on request', async () => {
+scenario('a VM in an overlay network moves if it has no connection to the outside', async () => {
   const cluster = await startVmCluster({ replicas: 1, nodes: 1 });
   for (const name of ['a', 'b'])
     await createVm(cluster, name, { ha: true, node: 'host-0', nics: [{ network: 'default' }] });
   await sleep(20 * MINUTE);
-  assert.deepEqual([await listMoves(cluster), await findObstacle(cluster)], [[], null]);
-  const { migrations } = await cluster.api.vms.planRebalance.query({});
-  assert.deepEqual(
-    migrations.map(({ to, method }) => [to, method]),
-    [['host-1', 'live']],
-  );
+  assert.equal((await listMoves(cluster)).length, 1);
 });
 
 scenario('long: a day of noisy but even load causes no migration', async () => {

@@ -70,6 +70,10 @@ export const startNetworkService = async (context: NetworkContext, options: Netw
   context.handle(networkCalls.balancers, async (_, call) => ({
     balancers: await sync.call('balancers', null, call.signal),
   }));
+  context.handle(networkCalls.outsideConnection, async ({ id }, { signal }) => {
+    const checks = listOverlayNics(parts, id).map((nic) => sync.call('hasOutsideConnection', nic, signal));
+    return { exists: (await Promise.all(checks)).includes(true) };
+  });
   context.handle(networkCalls.bridges, (_, call) => taps.bridges(call.signal));
   context.handle(networkCalls.report, () => buildReport(context, sync, { ...options, backend }));
   context.serve(vmStreams.tunnel, ({ id, port }, signal) => dial({ vmId: id, port }, signal));
@@ -196,20 +200,22 @@ const createMaintenance = ({ clock, logger, signal }: NetworkContext, parts: Par
   };
 };
 
+const listOverlayNics = ({ nicFiles, sync }: Parts, id: string) =>
+  nicFiles.get(id).ports.flatMap(({ network, mac }) => {
+    const vni = sync.state.getOverlay(network ?? '')?.vni;
+    return vni === undefined ? [] : [{ vni, mac }];
+  });
+
 /** Copies a guest's tracked connections between nodes. A failure is only logged, because the guest must resume. */
-const createConnectionTransfer = ({ logger }: NetworkContext, { nicFiles, sync }: Parts) => {
-  const listNics = (id: string) =>
-    nicFiles.get(id).ports.flatMap(({ network, mac }) => {
-      const vni = sync.state.getOverlay(network ?? '')?.vni;
-      return vni === undefined ? [] : [{ vni, mac }];
-    });
+const createConnectionTransfer = ({ logger }: NetworkContext, parts: Parts) => {
+  const { sync } = parts;
   const warn = (vm: string, err: unknown): [] => {
     logger.warn({ vm, err }, 'failed to copy the tracked connections of a migrating VM');
     return [];
   };
   return {
     exportConnections: ({ id, name }: VmSpec, signal: AbortSignal): Promise<TrackedConnections> => {
-      const exports = listNics(id).map(async (nic, _, { length }) => {
+      const exports = listOverlayNics(parts, id).map(async (nic, _, { length }) => {
         const text = await sync.call('exportConnections', nic, withTimeout(signal, CALL_TIMEOUT_MS));
         const maxBytes = MAX_CONNECTION_BYTES_PER_VM / length;
         if (text.length <= maxBytes) return { mac: nic.mac, entries: text };
@@ -223,7 +229,7 @@ const createConnectionTransfer = ({ logger }: NetworkContext, { nicFiles, sync }
       tracked: TrackedConnections,
       signal: AbortSignal,
     ): Promise<void> => {
-      const imports = listNics(id).map((nic) => {
+      const imports = listOverlayNics(parts, id).map((nic) => {
         const connections = tracked.find(({ mac }) => mac === nic.mac)?.entries ?? '';
         return sync.call('importConnections', { ...nic, connections }, withTimeout(signal, CALL_TIMEOUT_MS));
       });

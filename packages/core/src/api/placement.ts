@@ -49,8 +49,7 @@ export type PlanRebalanceOutput = z.infer<typeof PlanRebalanceOutputSchema>;
 export type BalancingMode = PlanRebalanceOutput['balancing']['mode'];
 
 const BALANCING_TEXTS = {
-  automatic:
-    'Quorate balances HA VMs automatically once an imbalance has lasted five minutes. It leaves VMs in place that reach the outside through an overlay network, because a migration resets those connections.',
+  automatic: 'Quorate balances HA VMs automatically once an imbalance has lasted five minutes.',
   suggest: 'Quorate suggests migrations, but does not start them.',
   off: 'Automatic balancing is off.',
 } as const satisfies Record<BalancingMode, string>;

@@ -331,9 +331,7 @@ export const ConfigSchema = z.strictObject({
       balancing: z
         .enum(BALANCING_MODES)
         .default('automatic')
-        .describe(
-          'Whether Quorate live-migrates HA VMs to even out the load of the hosts, or only suggests that. A VM whose default route uses an overlay network is never moved automatically.',
-        ),
+        .describe('Whether Quorate live-migrates HA VMs to even out the load of the hosts, or only suggests that.'),
     })
     .prefault({}),
   log: z

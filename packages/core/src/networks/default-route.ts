@@ -1,6 +1,6 @@
 /** Chooses the NIC through which a guest reaches other subnets. Pure. */
 import { AppError } from '../errors/app-error';
-import type { VmNic, VmSpec } from '../vms/vm';
+import type { VmNic } from '../vms/vm';
 
 type Nic = Pick<VmNic, 'network' | 'defaultRoute' | 'forwards'>;
 
@@ -36,10 +36,6 @@ export const findDefaultRouteNic = <T extends Nic>(nics: readonly T[]): T | unde
     usable[0]
   );
 };
-
-/** Returns true if a guest reaches the outside with its host's address, so that a migration resets those connections. */
-export const usesHostAddress = (vm: Pick<VmSpec, 'isolated' | 'nics'>): boolean =>
-  !vm.isolated && findDefaultRouteNic(vm.nics)?.network.type === 'overlay';
 
 /** Returns the MAC address of the NIC that has the default route, or null if no NIC can have it. */
 export const getDefaultRouteMac = (nics: readonly VmNic[]): string | null => findDefaultRouteNic(nics)?.mac ?? null;

@@ -2,6 +2,7 @@
 import * as z from 'zod';
 import { agentRequest, nodeCall } from '../nodes/link';
 import { ForwardSchema } from '../vms/forward';
+import { VmIdSchema } from '../vms/vm';
 import { BalancerReportSchema } from './load-balancer';
 import { EnforcementProblemSchema, NetworkReportSchema } from './network-report';
 import { ProtectionSchema } from './network-rules';
@@ -58,6 +59,12 @@ export const networkCalls = {
     'network.balancers',
     z.object({}),
     z.object({ balancers: z.array(BalancerReportSchema).max(1_000) }),
+  ),
+  /** Says whether a guest has opened a TCP connection from an overlay network to the outside, which a migration resets. */
+  outsideConnection: nodeCall(
+    'network.outside-connection',
+    z.object({ id: VmIdSchema }),
+    z.object({ exists: z.boolean() }),
   ),
   /** Lists the network bridges that currently exist on the host. */
   bridges: nodeCall(

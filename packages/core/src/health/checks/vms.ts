@@ -122,7 +122,7 @@ export const vmChecks = {
       title: 'Live migrations would improve the placement of the VMs.',
       impact: 'The load of the hosts is uneven, or a placement rule is violated.',
       evidence: describeFirst(migrations, ({ vm, from, to }) => `${vm} from ${from} to ${to}`),
-      remedy: 'Rebalance the cluster on the Hosts page.',
+      remedy: 'Rebalance the cluster on the Hosts page, or set vms.balancing to automatic.',
     }),
   }),
   NODE_KVM_UNAVAILABLE: definePublishedCheck<{ readonly node: string; readonly reason: string }>({

@@ -170,6 +170,9 @@ export const checkHostProtection = async ({ network, web, remote, host, setGroup
     await expectPorts(web, storage, { 80: false, 81: true });
 
     assert.ok(await web.useConnection(ROUTER_ADDRESS));
+    const isConnected = (index: number, { mac }: { readonly mac: string }) =>
+      network.host(index).call('hasOutsideConnection', { vni: network.overlay.vni, mac });
+    assert.deepEqual([await isConnected(1, web), await isConnected(2, remote)], [true, false]);
     await apply(hosts, [], [ROUTER_ADDRESS]);
     assert.equal(await web.useConnectionLastTime(ROUTER_ADDRESS), false);
 

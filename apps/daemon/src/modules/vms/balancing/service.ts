@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from 'node:util';
 import type { BalancingMode, PlanRebalanceOutput } from '@quorate/core/api/placement';
 import { isTaskOpen } from '@quorate/core/api/tasks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
-import { usesHostAddress } from '@quorate/core/networks/default-route';
 import { getTaskSubject } from '@quorate/core/tasks/task-jobs';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
@@ -128,13 +127,12 @@ const plan = async (deps: BalancingDeps, signal: AbortSignal): ReturnType<RoundD
   const isEligible = (name: string): boolean => {
     const vm = store.cache.get(name);
     if (!vm?.value.spec.ha || excluded.has(name) || getVmState(deps, vm) !== 'running') return false;
-    if (deps.config.vms.balancing === 'automatic' && usesHostAddress(vm.value.spec)) return false;
     const migratedAt = vm.value.lastMigration?.report.finishedAt;
     return migratedAt === undefined || clock.now() - Date.parse(migratedAt) >= COOLDOWN_MS;
   };
   const reliefs = listReliefs(deps, records);
   const input = { maxMigrations: MAX_PLANNED_MIGRATIONS, includeLocalDisks: false, isEligible, reliefs };
-  const { migrations } = await planRebalanceWithMethods(deps, input, signal);
+  const { migrations } = await planRebalanceWithMethods(deps, { ...input, keepsConnections: true }, signal);
   // A reason means that a host has not responded, or that the guest's storage has paused it.
   return migrations.filter(({ method, methodReason }) => method === 'live' && methodReason === null);
 };
