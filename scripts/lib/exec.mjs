@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { accessSync, constants, statSync } from 'node:fs';
 import { constants as os } from 'node:os';
 import { basename, delimiter, join } from 'node:path';
-import { root } from './paths.mjs';
+import { workingDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
 
 /**
@@ -14,7 +14,7 @@ import { SetupProblem } from './problem.mjs';
  * @param {{ cwd?: string, env?: NodeJS.ProcessEnv, timeoutMs?: number }} [options]
  * @returns {Promise<{ status: number, stdout: string, stderr: string }>}
  */
-export function capture(file, args, { cwd = root, env = process.env, timeoutMs } = {}) {
+export function capture(file, args, { cwd = workingDir, env = process.env, timeoutMs } = {}) {
   return new Promise((resolve) => {
     const child = spawn(file, args, { cwd, env, timeout: timeoutMs, stdio: ['ignore', 'pipe', 'pipe'] });
     let stdout = '';
@@ -74,7 +74,7 @@ const duplicateSignalMs = 300;
 export function runInTerminal(
   file,
   args,
-  { cwd = root, env = process.env, stdin = 'ignore', output = 'inherit', detached = true } = {},
+  { cwd = workingDir, env = process.env, stdin = 'ignore', output = 'inherit', detached = true } = {},
 ) {
   return new Promise((resolve) => {
     let lastSignalAt = Number.NEGATIVE_INFINITY;

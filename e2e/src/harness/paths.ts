@@ -5,14 +5,28 @@ import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** Returns the repository root by searching upward from this file. Works both from source and from a bundle. */
+/**
+ * Returns the root of the checkout, or of the installed npm package, which has the same layout. Works both from source
+ * and from a bundle.
+ */
 export const repoRoot = (): string => {
   for (let dir = path.dirname(fileURLToPath(import.meta.url)); ; dir = path.dirname(dir)) {
     const manifest = path.join(dir, 'package.json');
-    if (existsSync(manifest) && readFileSync(manifest, 'utf8').includes('"quorate-workspace"')) return dir;
+    if (existsSync(manifest) && readFileSync(manifest, 'utf8').includes('"name": "quorate"')) return dir;
     if (path.dirname(dir) === dir) throw new Error('the repository root was not found');
   }
 };
+
+/** Returns true in the installed npm package, which has the built programs but no sources. */
+export const isInstalledPackage = (): boolean => !existsSync(path.join(repoRoot(), 'turbo.json'));
+
+/**
+ * Returns a path in `.quorate`, which holds the tools and the lab's data. That directory is in the root of a checkout.
+ * The installed package uses the current directory, which a child process that runs a setup script must inherit.
+ * `scripts/lib/paths.mjs` has the same rule.
+ */
+export const stateDir = (...segments: string[]): string =>
+  path.join(isInstalledPackage() ? process.cwd() : repoRoot(), '.quorate', ...segments);
 
 /**
  * Returns the path of a built executable in the checkout at `root`.
@@ -25,7 +39,7 @@ export const executable = (name: 'quorated' | 'quorate', root = repoRoot()): str
 };
 
 /** Returns a path in the git-ignored directory that tests and benchmarks write to. */
-export const testDir = (...segments: string[]): string => path.join(repoRoot(), '.quorate/test', ...segments);
+export const testDir = (...segments: string[]): string => stateDir('test', ...segments);
 
 /**
  * Returns the environment for a child process. The etcd that the setup script linked comes first on PATH, unless
@@ -37,8 +51,6 @@ export const childEnv = (extra: Readonly<Record<string, string>> = {}): NodeJS.P
   QUORATE_PICTURES: undefined,
   // Playwright sets this variable in its workers, but tests compare the plain output of commands.
   FORCE_COLOR: undefined,
-  PATH: [process.env['TEST_ETCD_DIR'] ?? path.join(repoRoot(), '.quorate/tools/bin'), process.env['PATH'] ?? ''].join(
-    path.delimiter,
-  ),
+  PATH: [process.env['TEST_ETCD_DIR'] ?? stateDir('tools/bin'), process.env['PATH'] ?? ''].join(path.delimiter),
   ...extra,
 });
