@@ -1,7 +1,8 @@
 // Provides test programs in `.quorate/tools/bin`, which tests search first. Programs that Debian lacks come from
 // conda-forge or PyPI.
-import { existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join, relative } from 'node:path';
+import { unpackDebianPackages } from './apt.mjs';
 import { capture, which } from './exec.mjs';
 import { etcdBin, toolsDir } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
@@ -37,6 +38,26 @@ export function ensureSeaweedFs({ log }) {
 /** Provides actionlint, which checks the GitHub workflows. Throws as `ensureCondaProgram` does. */
 export function ensureActionlint({ log }) {
   return ensureCondaProgram({ program: 'actionlint', title: 'actionlint', spec: 'actionlint=1.7', log });
+}
+
+/** Provides promtool. Debian's package is only unpacked, because installing it would add the Prometheus service. */
+export function ensurePromtool({ log }) {
+  return linkProgram('promtool', async () => {
+    const installed = which('promtool');
+    if (installed !== undefined) return installed;
+    log('downloading promtool from Debian');
+    const program = join(toolsDir, 'promtool');
+    const dir = `${program}-download`;
+    const target = join(dir, 'root');
+    mkdirSync(target, { recursive: true });
+    try {
+      await unpackDebianPackages({ suite: 'bookworm', packages: ['prometheus'], dir, target });
+      renameSync(join(target, 'usr/bin/promtool'), program);
+    } finally {
+      rmSync(dir, { recursive: true, force: true });
+    }
+    return program;
+  });
 }
 
 /** Provides the fence agents, and an IPMI and a Redfish server for them. Throws as `ensurePythonProgram` does. */

@@ -16,7 +16,13 @@ import { ensureNodeModules } from './node-modules.mjs';
 import { ensureGo, ensureOpenTofu } from './opentofu.mjs';
 import { canInstallPackages, provideTool } from './optional-tools.mjs';
 import { SetupProblem } from './problem.mjs';
-import { ensureActionlint, ensureBmcEmulators, ensureCloudbaseInit, ensureSeaweedFs } from './provide-program.mjs';
+import {
+  ensureActionlint,
+  ensureBmcEmulators,
+  ensureCloudbaseInit,
+  ensurePromtool,
+  ensureSeaweedFs,
+} from './provide-program.mjs';
 import { ensureQemu10 } from './qemu-10.mjs';
 import { ensureRealHostImage } from './real-host.mjs';
 import { ensureRestic, ensureResticVersions } from './restic.mjs';
@@ -74,6 +80,7 @@ const tools = [
   { need: 'openTofu', ensure: ensureOpenTofu, skips: 'Provider tests' },
   { need: 'seaweedFs', ensure: ensureSeaweedFs, skips: 'Tests of S3 Object Lock' },
   { need: 'actionlint', ensure: ensureActionlint, skips: 'Checks of the workflows' },
+  { need: 'promtool', ensure: ensurePromtool, skips: 'Checks of the metrics and the alert rules' },
   { need: 'release', ensure: programs(releasePrograms), skips: 'Release tests', isBasic: true },
   { need: 'release', ensure: ensureGo, skips: 'Release tests' },
   { need: 'etcdVersions', ensure: ensureEtcdVersions, skips: 'Tests of other etcd versions' },

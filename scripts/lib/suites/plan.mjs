@@ -195,6 +195,7 @@ const filesByNeed = {
   openTofu: /(opentofu|drills\/release)\.e2e/,
   release: /drills\/release\.e2e/,
   actionlint: /workflows\.e2e/,
+  promtool: /promtool\.int/,
   seaweedFs: /object-lock\.e2e/,
   chromium: /installation\/(host-updates|partial-failures)|release\/installer/,
   iso: /release\/installer/,
