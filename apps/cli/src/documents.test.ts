@@ -18,6 +18,7 @@ import { findCodeBlocks, readDocuments, stripCodeBlocks } from '../../../scripts
 import { createProgram as createClient } from './program';
 import { parseShellCommands, type ShellCommand } from './testing/shell-commands';
 import { findForm, flattenWithForms, selectForm } from './usage/forms';
+import { REPLACEMENTS } from './usage/replacements';
 import { findSubcommand } from './usage/tree';
 
 const documents = [...readDocuments()].map(([file, text]) => ({ file, text }));
@@ -164,6 +165,14 @@ describe('commands in messages and scripts', () => {
     }
     expect(errors).toEqual([]);
     expect(checked).toBeGreaterThan(1_000);
+  });
+});
+
+describe('the commands that replace those of other products and releases', () => {
+  it('exist, and are complete', async () => {
+    const commands = REPLACEMENTS.flatMap(([, command]) => parseShellCommands(command));
+    expect(commands).toHaveLength(REPLACEMENTS.length);
+    expect(await collectErrors(commands, validateCommand)).toEqual([]);
   });
 });
 

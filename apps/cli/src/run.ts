@@ -94,7 +94,8 @@ const reportFailure = async (
       ? usageError(thrown, await createProgram(createActionWrapper(deps), terminal), parser)
       : toAppError(thrown);
   const { formatErrorJson, formatErrorText } = await import('./print-error');
-  terminal.err(isJson ? formatErrorJson(error) : formatErrorText(error));
+  const { withReplacementHint } = await import('./usage/replacements');
+  terminal.err((isJson ? formatErrorJson : formatErrorText)(withReplacementHint(error, program)));
   return getErrorDefinition(error.code).exit;
 };
 

@@ -1,6 +1,7 @@
 // Implements `quorate cluster restore`, which replaces all cluster data with a cluster backup, or undoes such a restore.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { SnapshotNameSchema } from '@quorate/core/api/backups';
 import {
   RestorePlanSchema,
   RestoreStartedOutputSchema,
@@ -87,6 +88,15 @@ const reportOutcome = (session: Session, progress: Progress): void => {
   printResult(session, progress, () => `\n${formatRestoreReport({ ...progress, refused: null })}`);
 };
 
+/** The CLI can run on another computer than the replicas, so a file must be uploaded and verified before a restore. */
+const requireBackupName = (name: string): void => {
+  if (!SnapshotNameSchema.safeParse(name).success)
+    throw new AppError('INVALID_INPUT', {
+      message: `"${name}" is not the name of a cluster backup`,
+      hint: 'Use a name from "quorate cluster backup list". To restore a file, upload it first with "quorate cluster backup import FILE".',
+    });
+};
+
 const restoreAbortCommand: CommandFactory = (run) =>
   defineCommand(
     '--abort',
@@ -119,6 +129,7 @@ const restoreApplyCommand: CommandFactory = (run) =>
     .option('--cancel-operations', CANCEL_HELP)
     .action(
       run(async (session, options: StartOptions, [name = '']) => {
+        requireBackupName(name);
         const client = await session.connect();
         const fetchPlan = () =>
           client.request(RestorePlanSchema, (api, callOptions) => api.restore.plan.query({ name }, callOptions));
@@ -161,6 +172,7 @@ const restorePlanCommand: CommandFactory = (run) =>
     .argument('<backup>', 'backup name, as shown by "quorate cluster backup list"')
     .action(
       run(async (session, _options, [name = '']) => {
+        requireBackupName(name);
         const client = await session.connect();
         const plan = await client.request(RestorePlanSchema, (api, callOptions) =>
           api.restore.plan.query({ name }, callOptions),

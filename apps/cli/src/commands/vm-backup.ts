@@ -243,7 +243,7 @@ const restoreCommand: CommandFactory = (run) =>
   withNoWaitOption(
     defineCommand(
       'restore',
-      'Restore a VM backup. Under the name of a deleted original, the VM keeps its ID, addresses, port forwarding rules and HA setting. Under another name, the VM is an independent copy, which is isolated from other VMs and the outside. With --in-place, the backup replaces the disks of the existing VM.',
+      'Restore a VM backup. Under the name of a deleted original, the VM keeps its ID, addresses, port forwarding rules and HA setting. Under another name, the VM is an independent copy, which is isolated from other VMs and the outside. With --in-place, the backup replaces the disks of the existing VM. To restore a cluster backup, use "quorate cluster restore".',
       [
         'quorate restore "$ID" --start',
         'quorate restore "$ID" --name web2 --start',

@@ -7,7 +7,7 @@ import { findForm, listForms } from './forms';
 import { type Suggestion, suggest } from './suggest';
 import { commandPath, descend, takesManifests } from './tree';
 
-/** Options of qm, virt-install and incus, and the options that they correspond to. */
+/** Options of qm, virt-install, incus and Otherix, and the options that they correspond to. */
 const OPTION_SYNONYMS: Readonly<Record<string, readonly string[]>> = {
   '--cpus': ['--cpu', '--cores', '--vcpus', '--sockets', '-c'],
   '--memory': ['--ram', '--mem', '-m'],
@@ -16,12 +16,22 @@ const OPTION_SYNONYMS: Readonly<Record<string, readonly string[]>> = {
   '--node': ['--target', '--host'],
   '--pool': ['--storage'],
   '--iso': ['--cdrom'],
+  '--count': ['--max-uses'],
   '--yes': ['--force', '-f'],
 };
 
 /** Advice for options that belong to a different command, by command and option. */
 const OPTION_ADVICE: readonly (readonly [command: string, options: readonly string[], advice: string])[] = [
   ['apply', ['--dry-run'], 'To preview the changes, run "quorate apply --diff -f FILE".'],
+  ['backup create', ['--replica'], 'To back up the cluster instead of a VM, run "quorate cluster backup create".'],
+  [
+    'backup policy set',
+    ['--enabled', '--interval', '--retention', '--dir', '--s3-endpoint'],
+    'To change the backups of the cluster instead of VMs, run "quorate cluster backup policy set".',
+  ],
+  ['cluster shutdown', ['--show'], 'To follow a shutdown, run "quorate task list".'],
+  ['cluster shutdown', ['--cancel'], 'To cancel a shutdown, run "quorate task cancel TASK".'],
+  ['host add', ['--voter'], 'A new host votes, unless you pass --standby or --vms-only.'],
   ['vm create', ['--name'], 'Pass the name as the first argument: "quorate vm create NAME".'],
   ['vm create', ['--start'], 'A new VM starts automatically, unless you pass --no-start.'],
   ['vm migrate', ['--live', '--online'], 'Omit this option. A running VM is live-migrated whenever possible.'],
