@@ -156,6 +156,28 @@ describe('quorate host add', () => {
   });
 });
 
+describe('quorate cluster join-token create', () => {
+  it('prints a token for one host and the CA fingerprint', async () => {
+    const text = await outputOf('cluster join-token create --output text');
+    expect(text).toMatch(/uses +1 use\ncluster CA +sha256:[0-9a-f]{64}\n.*token +qrt_join_/s);
+  });
+
+  it('creates a token for several hosts, as JSON', async () => {
+    expect(JSON.parse(await outputOf('cluster join-token create --max-uses 2 --output json'))).toMatchObject({
+      token: { kind: 'cluster', maxUses: 2 },
+      plaintext: expect.stringMatching(/^qrt_join_/),
+      caFingerprint: expect.stringMatching(/^sha256:/),
+    });
+  });
+
+  it('rejects an invalid number of uses', async () => {
+    expect(await quorate('cluster join-token create --max-uses 0')).toMatchObject({
+      status: 64,
+      err: expect.stringContaining('--max-uses "0": must be a positive integer'),
+    });
+  });
+});
+
 describe('quorate', () => {
   it.each([
     ['cluster simulate --down host-1,host-2', /members down: host-1 .*cannot write/s],

@@ -45,7 +45,7 @@ export const hostAddCommand: CommandFactory = (run) =>
     .option('--name <name>', 'description of the token')
     .action(
       run(async (session, { count, vmsOnly, vms, ...request }: CreateOptions) => {
-        const maxUses = count === undefined ? undefined : parseMaxUses(count);
+        const maxUses = count === undefined ? undefined : parseMaxUses('--count', count);
         await createJoinToken(session, {
           ...request,
           ...(vms === false && { vms }),
@@ -77,12 +77,31 @@ const createJoinToken = async (session: Session, request: TokenRequest): Promise
   });
 };
 
-const parseMaxUses = (text: string): number => {
+const parseMaxUses = (option: string, text: string): number => {
   if (/^[1-9]\d{0,5}$/.test(text)) return Number(text);
   throw new AppError('INVALID_INPUT', {
-    message: `invalid --count ${JSON.stringify(text)}: must be a positive integer`,
+    message: `invalid ${option} ${JSON.stringify(text)}: must be a positive integer`,
   });
 };
+
+const joinTokenCreateCommand: CommandFactory = (run) =>
+  defineCommand(
+    'create',
+    'Create a join token for control plane hosts, and print it with the CA fingerprint. For other roles, use "quorate host add".',
+    ['quorate cluster join-token create', 'quorate cluster join-token create --max-uses 2 --output json'],
+  )
+    .option('--max-uses <n>', 'number of hosts that can join with the token (default: 1)')
+    .option('--ttl <duration>', 'lifetime of the token, from 1m to 24h (default: 1h)')
+    .option('--name <name>', 'description of the token')
+    .action(
+      run((session, { maxUses, ...request }: Pick<CreateOptions, 'ttl' | 'name'> & { readonly maxUses?: string }) =>
+        createJoinToken(session, {
+          ...request,
+          kind: 'cluster',
+          maxUses: maxUses === undefined ? undefined : parseMaxUses('--max-uses', maxUses),
+        }),
+      ),
+    );
 
 const joinTokenListCommand = definePagedListCommand({
   description: 'List join tokens, newest first, with their state and the hosts that used them.',
@@ -112,8 +131,8 @@ const joinTokenRevokeCommand: CommandFactory = (run) =>
     );
 
 /** The `quorate cluster join-token` command group. */
-export const joinTokenCommand = defineCommandGroup(
-  'join-token',
-  'List and revoke join tokens. To create one, run "quorate host add".',
-  [joinTokenListCommand, joinTokenRevokeCommand],
-);
+export const joinTokenCommand = defineCommandGroup('join-token', 'Create, list and revoke join tokens.', [
+  joinTokenCreateCommand,
+  joinTokenListCommand,
+  joinTokenRevokeCommand,
+]);
