@@ -1,7 +1,7 @@
 // Tests the installation of a join response and its rollback in a temporary data directory, including recovery from a
 // crash at each step.
 
-import { access, mkdir, readdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { access, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { CommitResponse } from '@quorate/core/join/wire';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -209,6 +209,14 @@ describe('installJoinResponse', () => {
     const { setAside } = await installJoinResponse(deps(), await writeAdmittedState());
     expect('history/metrics.db' in (await readHostFiles(dataDir))).toBe(isSameCluster);
     expect((await readdir(join(dataDir, 'set-aside', setAside ?? ''))).includes('history')).toBe(!isSameCluster);
+  });
+
+  it('writes the CA again if it was deleted after the installation', async () => {
+    const installed = await installJoinResponse(deps(), await writeAdmittedState());
+    const files = await readHostFiles(dataDir);
+    await rm(deps().paths.caCertFile);
+    await installJoinResponse(deps(), installed);
+    expect(await readHostFiles(dataDir)).toEqual(files);
   });
 
   it('does nothing if the join is already installed, and fails without a response from the cluster', async () => {

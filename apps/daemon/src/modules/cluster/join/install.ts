@@ -5,7 +5,7 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { writeFileAtomic, writeFilesAtomic } from '@quorate/kit/atomic-file';
+import { pathExists, writeFileAtomic, writeFilesAtomic } from '@quorate/kit/atomic-file';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import { chooseSetAsideFolder, restoreSetAside, setAside } from '@quorate/kit/set-aside';
 import { leafFiles } from '@quorate/pki/leaf-files';
@@ -72,9 +72,14 @@ export const installJoinResponse = async (deps: InstallDeps, state: JoinerState)
     throw new AppError('INTERNAL', {
       message: 'cannot install the cluster certificates, because the cluster has not responded to the join request yet',
     });
-  if (state.phase === 'installed' || state.phase === 'started') return state;
+  const writeCa = async () => writeFileAtomic(await ensureParentDirectory(deps.paths.caCertFile), response.caCertPem);
+  if (state.phase === 'installed' || state.phase === 'started') {
+    // An operator may have deleted the CA to start over, but the cluster has already admitted this member.
+    if (!(await pathExists(deps.paths.caCertFile))) await writeCa();
+    return state;
+  }
   const cleared = state.phase === 'cleared' ? state : await setOldDataAside(deps, state);
-  await writeFileAtomic(await ensureParentDirectory(deps.paths.caCertFile), response.caCertPem);
+  await writeCa();
   const keyPem = await loadJoinKey(deps.paths.dataDir);
   const files = leafFiles(deps.paths.pkiDir);
   const leaves = {
