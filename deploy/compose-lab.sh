@@ -41,7 +41,7 @@ join_cluster() {
 
 if [ "$1" = first ]; then
   print_welcome &
-elif [ ! -e /etc/quorate/quorate.yaml ]; then
+elif ! grep -qs cluster_join /etc/quorate/quorate.yaml /etc/quorate/api.yaml; then
   join_cluster "$2"
 fi
 exec quorated serve

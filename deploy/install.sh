@@ -138,7 +138,7 @@ fi
 status=0
 quorated join --name "$(hostname)" "$@" || status=$?
 # A host that has not joined must not create a cluster of its own at the next boot.
-if ! grep -q '^cluster_join:' /etc/quorate/quorate.yaml && [ ! -e /var/lib/quorate/identity.json ]; then systemctl disable --quiet quorated; fi
+if ! grep -qs '^cluster_join:' /etc/quorate/quorate.yaml /etc/quorate/api.yaml && [ ! -e /var/lib/quorate/identity.json ]; then systemctl disable --quiet quorated; fi
 # The join installs QEMU before it uses the invitation. The optional packages come afterwards, so that a slow package
 # mirror has less time to let the invitation expire.
 [ $status -ne 0 ] || quorated install-recommended || true

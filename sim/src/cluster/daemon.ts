@@ -44,12 +44,13 @@ export const serveReplica = async (
   const decideRestart = createRetryHandler();
   const logger = createTimelineLogger();
   for (let isFirstRun = true; ; isFirstRun = false) {
-    const { config, file, sources } = await loadConfigFromOptions({});
+    const { config, file, ignoredFile, sources } = await loadConfigFromOptions({});
     const common = { config, paths: resolvePaths(config), logger, stop };
     try {
       const outcome = await runReplica({
         ...common,
         configFile: file,
+        ignoredConfigFile: ignoredFile,
         configSources: sources,
         searchPath: self.env.PATH ?? '',
         proxySettings: DIRECT,

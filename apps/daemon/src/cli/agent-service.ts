@@ -10,9 +10,8 @@ import { execService } from '@quorate/kit/exec-interactive';
 import type { Logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
 import { findOwnUnit } from '@quorate/qemu/unit-launcher';
-import { DEFAULT_CONFIG_PATH } from '../config/load-config';
 import type { AgentService } from '../main/replica-agent';
-import { type ConfigOptions, getConfigPath } from './options';
+import { type ConfigOptions, chooseConfigFile } from './options';
 
 type ChildOptions = {
   readonly options: ConfigOptions;
@@ -40,7 +39,7 @@ export const agentUnit: AgentService = {
 
 /** Returns true if this process is the installed service, and the agent's unit would read the same configuration. */
 export const canUseAgentUnit = async (options: ConfigOptions): Promise<boolean> =>
-  getConfigPath(options) === DEFAULT_CONFIG_PATH &&
+  (await chooseConfigFile(options)).isUsedByUnits &&
   !options.set?.length &&
   (await findOwnUnit()) !== null &&
   // A request to systemd could time out on a busy host, and a child would then compete with the unit.

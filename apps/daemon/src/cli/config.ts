@@ -32,6 +32,8 @@ const checkConfig = async (options: ConfigOptions & { json?: boolean }): Promise
   let file: string | null = null;
   try {
     const loaded = await loadConfigFromOptions(options);
+    if (loaded.ignoredFile !== null)
+      process.stderr.write(`warning: ${loaded.ignoredFile} is ignored, because ${loaded.file} has settings\n`);
     await checkConfiguredPaths(loaded);
     file = loaded.file;
   } catch (error) {
@@ -45,7 +47,7 @@ const checkConfig = async (options: ConfigOptions & { json?: boolean }): Promise
     options.json
       ? `${JSON.stringify({ ok: true, problems: [], dropIn: null })}\n`
       : file === null
-        ? `${getConfigPath(options)} does not exist; the default configuration is valid\n`
+        ? `${await getConfigPath(options)} does not exist; the default configuration is valid\n`
         : `${file} is valid\n`,
   );
 };

@@ -1,6 +1,7 @@
 /** Defines the commands that run or install the programs of this host. Each one loads its code only when it runs. */
 import { readEnvironment } from '@quorate/kit/environment';
 import { Command } from 'commander';
+import { CONFIG_OPTION_HELP } from '../config/config-path';
 import type { AgentOptions } from './agent';
 import { type ConfigOptions, withConfigOptions } from './options';
 import { runCommand } from './print-error';
@@ -35,7 +36,7 @@ export const nodeCommand = (): Command =>
         .description(
           'Enable this host to run VMs. Installs QEMU and the network programs, enables the network service, sets node.enabled, restarts the replica when it is safe, and waits until the node is ready.',
         )
-        .option('--config <file>', 'configuration file (default: $QUORATE_CONFIG or /etc/quorate/quorate.yaml)')
+        .option('--config <file>', CONFIG_OPTION_HELP)
         .option('--network-only', 'only install the network programs and enable the network service')
         .addHelpText(
           'after',

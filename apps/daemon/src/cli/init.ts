@@ -79,7 +79,7 @@ const startNewReplica = async (options: InitOptions): Promise<void> => {
   if ((await unitState()) === 'inactive') {
     // In the other modes, the name may already be part of a member list or a join.
     if (config.etcd.mode === 'single')
-      await editConfigFile(getConfigPath(options), (text) => nameFirstHost(text, hostname()));
+      await editConfigFile(await getConfigPath(options), (text) => nameFirstHost(text, hostname()));
     await restartUnit();
   }
   const callApi = await openLocalApi(options);

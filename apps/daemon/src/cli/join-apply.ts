@@ -8,13 +8,13 @@ import { DAEMON_UNIT, findNetworkWait, restartUnit, stopUnit, unitState } from '
 import { writeFileAtomic } from '@quorate/kit/atomic-file';
 import { systemClock } from '@quorate/kit/clock';
 import { isProcessAlive } from '@quorate/kit/process-info';
-import { DEFAULT_CONFIG_PATH } from '../config/load-config';
 import { writeJoinerState } from '../modules/cluster/join/joiner-state';
 import { finishPushedJoin } from '../modules/cluster/join/pushed-join';
 import { removeTokenFile } from '../modules/cluster/join/token-file';
 import type { JoinPlan } from './join-plan';
 import { clearLastError, readLastError } from './last-error';
 import { readLocalState, restartLocalDaemon } from './local-daemon';
+import { chooseConfigFile } from './options';
 
 type Print = (line: string) => void;
 /** How the daemon ran on this host before the join. `process` is a daemon that systemd does not manage. */
@@ -96,9 +96,8 @@ const findDaemon = async (plan: JoinPlan): Promise<Daemon | null> => {
   const unit = await unitState();
   if (unit === 'active') return 'running-service';
   if (plan.isDaemonRunning) return 'process';
-  return unit === 'inactive' && plan.configPath === DEFAULT_CONFIG_PATH && process.getuid?.() === 0
-    ? 'stopped-service'
-    : null;
+  const { isUsedByUnits } = await chooseConfigFile({ config: plan.configPath });
+  return unit === 'inactive' && isUsedByUnits && process.getuid?.() === 0 ? 'stopped-service' : null;
 };
 
 const launch = async (daemon: Daemon, { paths }: JoinPlan, print: Print): Promise<void> => {

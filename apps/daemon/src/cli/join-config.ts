@@ -5,11 +5,13 @@ import { hostname } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { unitState } from '@quorate/host/systemd';
 import { readEnvironment } from '@quorate/kit/environment';
 import { readUserTextIfExists } from '@quorate/kit/user-file';
 import { normalizeFingerprint } from '@quorate/pki/fingerprint';
 import * as z from 'zod';
 import { listConfigKeys } from '../config/config-keys';
+import { STANDARD_FILES } from '../config/config-path';
 import { configInvalidError } from '../config/config-problem';
 import { editConfigForJoin, JOIN_KEYS } from '../config/edit-config-for-join';
 import { type LoadedConfig, loadConfig } from '../config/load-config';
@@ -17,7 +19,7 @@ import { type Override, overlayFlags } from '../config/overlay';
 import { type ReplicaPaths, resolvePaths } from '../config/paths';
 import { requireSupportedData } from '../main/require-supported-data';
 import type { JoinOptions, Ticket } from './join-options';
-import { getConfigPath, parseSetOptions } from './options';
+import { chooseConfigFile, parseSetOptions } from './options';
 
 export type JoinConfig = {
   readonly configPath: string;
@@ -43,7 +45,12 @@ export const planJoinConfig = async (
   options: JoinOptions,
   ticket: Omit<Ticket, 'token'> & { readonly token: string | null },
 ): Promise<JoinConfig> => {
-  const configPath = getConfigPath(options);
+  const { path: configPath, isUsedByUnits } = await chooseConfigFile(options);
+  if (configPath === STANDARD_FILES.fallback && !isUsedByUnits && (await unitState()) !== 'absent')
+    throw new AppError('INVALID_INPUT', {
+      message: `the quorated service ignores ${configPath}, because ${STANDARD_FILES.primary} has settings`,
+      hint: 'Omit --config, or move all settings into one of the two files.',
+    });
   const formerText = await readUserTextIfExists(configPath);
   const caFingerprint = normalizeFingerprint(ticket.caFingerprint);
   const name = options.name ?? hostname().split('.')[0] ?? '';

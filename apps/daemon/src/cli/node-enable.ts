@@ -20,7 +20,6 @@ import { readEnvironment } from '@quorate/kit/environment';
 import { exec } from '@quorate/kit/exec';
 import { readUserTextIfExists } from '@quorate/kit/user-file';
 import { enableNodeInConfig } from '../config/enable-node-in-config';
-import { DEFAULT_CONFIG_PATH } from '../config/load-config';
 import { resolvePaths } from '../config/paths';
 import { readReplicaFile } from '../main/replica-agent';
 import { allowVms } from '../modules/cluster/join/pushed-join';
@@ -28,7 +27,7 @@ import { enableNetworkService } from './install-network';
 import { ensureFeaturePackages, ensureQemu, type QemuHost } from './install-qemu';
 import { type LocalApi, openLocalApi } from './local-api';
 import { readLocalState } from './local-daemon';
-import { type ConfigOptions, getConfigPath, loadConfigForWriting } from './options';
+import { type ConfigOptions, chooseConfigFile, getConfigPath, loadConfigForWriting } from './options';
 
 const POLL_MS = 500;
 /** Long enough for the other replicas to restart first when the command runs on all hosts at once. */
@@ -42,7 +41,7 @@ const toQemuHost = (write: Write): QemuHost => ({ env: readEnvironment(), isRoot
 
 /** Returns true if this command runs as root, for the systemd unit and its configuration file. The lab never does. */
 export const managesService = async (options: ConfigOptions): Promise<boolean> =>
-  process.getuid?.() === 0 && getConfigPath(options) === DEFAULT_CONFIG_PATH && (await unitState()) !== 'absent';
+  process.getuid?.() === 0 && (await chooseConfigFile(options)).isUsedByUnits && (await unitState()) !== 'absent';
 
 type NewHostOptions = ConfigOptions & { readonly vms?: boolean };
 
@@ -95,7 +94,7 @@ const installPrograms = async (host: QemuHost): Promise<void> => {
 export const enableNode = async (options: ConfigOptions & { readonly networkOnly?: boolean }): Promise<void> => {
   const host = toQemuHost((text) => process.stdout.write(text));
   if (options.networkOnly === true) return enableNetworkService(host);
-  const configPath = getConfigPath(options);
+  const configPath = await getConfigPath(options);
   await requireWritable(configPath);
   const { config, sources } = await loadConfigForWriting(options);
   const source = sources['node.enabled'];
@@ -117,7 +116,7 @@ const startNode = async (options: ConfigOptions, write: Write): Promise<void> =>
   const agent = isReplica ? null : await readNodeIdentity(getAgentDir(dataDir));
   if (agent !== null) return enableAgent(getAgentDir(dataDir), agent.name, print);
 
-  await saveSetting(getConfigPath(options), print);
+  await saveSetting(await getConfigPath(options), print);
   await allowVms(dataDir);
   if ((await readLocalState(adminSocket)) !== null || (await isDefaultServiceActive(options)))
     return enableReplica(options, dataDir, print);

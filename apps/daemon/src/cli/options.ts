@@ -1,7 +1,8 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { readEnvironment } from '@quorate/kit/environment';
 import type { Command } from 'commander';
-import { chooseConfigPath, type LoadedConfig, loadConfig } from '../config/load-config';
+import { CONFIG_OPTION_HELP, type ConfigPath, chooseConfigPath } from '../config/config-path';
+import { type LoadedConfig, loadConfig } from '../config/load-config';
 import { resolvePaths } from '../config/paths';
 import { requireSupportedData } from '../main/require-supported-data';
 
@@ -17,16 +18,19 @@ export const withConfigOptions = (
   setHelp = 'override a configuration key, for example --set etcd.name=quorate-1 (repeatable)',
 ): Command =>
   command
-    .option('--config <file>', 'configuration file (default: $QUORATE_CONFIG or /etc/quorate/quorate.yaml)')
+    .option('--config <file>', CONFIG_OPTION_HELP)
     .option('--set <key=value>', setHelp, (text: string, all: string[]) => [...all, text], []);
 
 /**
  * Loads the configuration from the file, the environment and `--set`.
  * @throws AppError `CONFIG_INVALID`, with every problem.
  */
-export const loadConfigFromOptions = (options: ConfigOptions): Promise<LoadedConfig> => {
-  const env = readEnvironment();
-  return loadConfig({ ...chooseConfigPath(options.config, env), env, flags: parseSetOptions(options.set ?? []) });
+export const loadConfigFromOptions = async (
+  options: ConfigOptions,
+): Promise<LoadedConfig & Pick<ConfigPath, 'ignoredFile'>> => {
+  const chosen = await chooseConfigFile(options);
+  const loaded = await loadConfig({ ...chosen, env: readEnvironment(), flags: parseSetOptions(options.set ?? []) });
+  return { ...loaded, ignoredFile: chosen.ignoredFile };
 };
 
 /**
@@ -39,9 +43,12 @@ export const loadConfigForWriting = async (options: ConfigOptions): Promise<Load
   return loaded;
 };
 
-/** Returns the path of the configuration file: from `--config`, from `QUORATE_CONFIG`, or the default. */
-export const getConfigPath = (options: ConfigOptions): string =>
-  chooseConfigPath(options.config, readEnvironment()).path;
+/** Selects the configuration file: from `--config`, from `QUORATE_CONFIG`, or the default. */
+export const chooseConfigFile = (options: ConfigOptions): Promise<ConfigPath> =>
+  chooseConfigPath(options.config, readEnvironment());
+
+/** Returns the path of the configuration file that a command reads and edits. The file may not exist. */
+export const getConfigPath = async (options: ConfigOptions): Promise<string> => (await chooseConfigFile(options)).path;
 
 /**
  * Parses `key=value` strings into an object. The last value of a key wins.

@@ -169,7 +169,7 @@ const restore = async (options: RestoreOptions): Promise<void> => {
     if (!takesOver)
       print('jobs, schedules, alerts and uploads are suspended until you run "quorate cluster take-over"');
     print(
-      `restored: generation ${restored.generation}, revision ${restored.revision}\nto start the replica, run: ${(await unitState()) === 'absent' ? `quorated serve --config ${getConfigPath(options)}` : 'systemctl start quorated'}`,
+      `restored: generation ${restored.generation}, revision ${restored.revision}\nto start the replica, run: ${(await unitState()) === 'absent' ? `quorated serve --config ${await getConfigPath(options)}` : 'systemctl start quorated'}`,
     );
   } finally {
     await lock.release();

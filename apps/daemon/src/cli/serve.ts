@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { isWaitingStep, WAITING_FOR_ETCD_STEP } from '@quorate/core/cluster/startup-steps';
+import { toPrivateClientUrl } from '@quorate/core/config/client-url';
 import { type AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { inspectRunningRelease, type RunningRelease } from '@quorate/host/running-release';
@@ -58,10 +59,10 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
   const hasAgentUnit = await canUseAgentUnit(options);
   const agentService = hasAgentUnit ? agentUnit : agentChild;
   for (let isFirstRun = true; ; isFirstRun = false) {
-    const { config, file } = loaded;
+    const { config, file, ignoredFile } = loaded;
     const paths = resolvePaths(config);
     const logger = createLogger({ level: config.log.level, forJournal, tail: logTail });
-    logger.info({ file, config: redactConfig(config) }, 'starting');
+    logConfig(logger, loaded);
     logProxySettings(logger, processOptions.proxySettings);
     void banner?.update(STARTING_BANNER);
     try {
@@ -72,6 +73,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
         config,
         paths,
         configFile: file,
+        ignoredConfigFile: ignoredFile,
         configSources: loaded.sources,
         logger,
         logTail,
@@ -140,6 +142,23 @@ const continueAsNode = async (
   // systemd would restart a unit that exits before it is ready.
   await notifyUnit(readEnvironment().NOTIFY_SOCKET, { ready: true, status: `starting ${AGENT_UNIT}` });
   await switchToAgentUnit();
+};
+
+/** Logs the configuration, and the parts of it that do not apply as written. */
+const logConfig = (
+  logger: ReturnType<typeof createLogger>,
+  { config, file, ignoredFile }: Awaited<ReturnType<typeof loadConfigFromOptions>>,
+): void => {
+  logger.info({ file, config: redactConfig(config) }, 'starting');
+  if (ignoredFile !== null)
+    logger.warn({ file, ignoredFile }, 'two configuration files have settings; ignoring one of them');
+  const configured = config.etcd.client_url;
+  const url = toPrivateClientUrl(configured);
+  if (url !== configured)
+    logger.warn(
+      { configured, url },
+      'etcd accepts clients only on loopback and with mutual TLS, unlike etcd.client_url',
+    );
 };
 
 const logProxySettings = (logger: ReturnType<typeof createLogger>, { summary, problems }: ProxySettings): void => {

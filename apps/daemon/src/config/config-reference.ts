@@ -45,7 +45,7 @@ const INTRODUCTION = `# Configuration reference
 \`quorated\` reads its configuration from these sources. Later sources override earlier ones.
 
 1. The defaults listed on this page.
-2. The file \`/etc/quorate/quorate.yaml\`, if it exists. Use \`--config\` or \`QUORATE_CONFIG\` to select another file.
+2. The file \`/etc/quorate/quorate.yaml\`, or \`/etc/quorate/api.yaml\` if only that file has settings. Use \`--config\` or \`QUORATE_CONFIG\` to select another file.
 3. Environment variables.
 4. Command-line flags, for example \`--set etcd.name=quorate-1\`.
 

@@ -5,13 +5,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatJoinToken } from '@quorate/core/join/token';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ConfigProblem, formatConfigProblem } from './config-problem';
-import {
-  chooseConfigPath,
-  DEFAULT_CONFIG_PATH,
-  type LoadConfigOptions,
-  type LoadedConfig,
-  loadConfig,
-} from './load-config';
+import { type LoadConfigOptions, type LoadedConfig, loadConfig } from './load-config';
 
 let dir = '';
 beforeAll(async () => {
@@ -291,9 +285,9 @@ describe('loadConfig errors', () => {
     ['an unknown flag', { flags: { 'etcd.nam': 'x' } }, ['--set etcd.nam: unknown key; did you mean etcd.name?']],
     [
       'a wrong value in a flag',
-      { flags: { 'etcd.client_url': 'http://127.0.0.1:2379' } },
+      { flags: { 'etcd.client_url': '127.0.0.1:2379' } },
       [
-        '--set etcd.client_url = "http://127.0.0.1:2379": must use https, because the daemon authenticates to etcd with a client certificate',
+        '--set etcd.client_url = "127.0.0.1:2379": must be a URL with a host and a port, for example https://127.0.0.1:2379',
       ],
     ],
     [
@@ -315,11 +309,11 @@ describe('loadConfig errors', () => {
   });
 
   it('reports all problems at once, in file order', async () => {
-    const yaml = 'etcd:\n  mode: bootstrap\n  nam: n1\n  client_url: https://10.0.0.1:2379\nlog:\n  level: loud\n';
+    const yaml = 'etcd:\n  mode: bootstrap\n  nam: n1\n  client_url: https://10.0.0.1:0\nlog:\n  level: loud\n';
     expect(await loadProblems({ yaml, env: { QUORATE_X: '1' }, flags: { 'membership.evict_after': '1s' } })).toEqual([
       'quorate.yaml:1 etcd.initial_cluster: is required in bootstrap mode. List all members, for example "n0=https://10.0.0.10:2380,n1=https://10.0.0.11:2380"',
       'quorate.yaml:3 etcd.nam: unknown key; did you mean etcd.name?',
-      'quorate.yaml:4 etcd.client_url = "https://10.0.0.1:2379": must use a loopback address (127.0.0.0/8, ::1 or localhost), because only the local daemon connects to etcd',
+      'quorate.yaml:4 etcd.client_url = "https://10.0.0.1:0": must specify a nonzero port',
       'quorate.yaml:6 log.level = "loud": must be one of debug, info, warn, error',
       'QUORATE_X: unknown environment variable; unset it, because the prefix QUORATE_ is reserved',
       '--set membership.evict_after = "1s": must be longer than membership.promote_interval (15s); otherwise a learner would be evicted before it could be promoted',
@@ -358,14 +352,6 @@ describe('loadConfig errors', () => {
     const problems = await loadProblems({ yaml });
     expect(problems.length).toBeGreaterThan(4);
     expect(problems.join('\n')).not.toContain(TOKEN.slice(12));
-  });
-});
-
-describe('chooseConfigPath', () => {
-  it('prefers the flag, then QUORATE_CONFIG, then the default', () => {
-    expect(chooseConfigPath('/a', { QUORATE_CONFIG: '/b' })).toEqual({ path: '/a', explicitPath: true });
-    expect(chooseConfigPath(undefined, { QUORATE_CONFIG: '/b' })).toEqual({ path: '/b', explicitPath: true });
-    expect(chooseConfigPath(undefined, {})).toEqual({ path: DEFAULT_CONFIG_PATH, explicitPath: false });
   });
 });
 

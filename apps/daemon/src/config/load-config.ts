@@ -21,8 +21,6 @@ import { toSchemaProblems } from './schema-problems';
 import { getAt, isTree, listKeys, type Tree, without, withValue } from './tree';
 import { readYaml, type YamlSource } from './yaml-source';
 
-export const DEFAULT_CONFIG_PATH = '/etc/quorate/quorate.yaml';
-
 export type LoadConfigOptions = {
   readonly path: string;
   /** True if the user chose the path, in which case the file must exist. The default file is optional. */
@@ -39,17 +37,6 @@ export type LoadedConfig = {
   readonly sources: Readonly<Record<string, ConfigOrigin>>;
   /** The file that was read, or null if there is none. */
   readonly file: string | null;
-};
-
-/** Returns the path of the configuration file from the flag, `QUORATE_CONFIG` or the default, in that order. */
-export const chooseConfigPath = (
-  flag: string | undefined,
-  env: Environment,
-): Pick<LoadConfigOptions, 'path' | 'explicitPath'> => {
-  const explicit = flag ?? env.QUORATE_CONFIG;
-  return explicit === undefined || explicit === ''
-    ? { path: DEFAULT_CONFIG_PATH, explicitPath: false }
-    : { path: explicit, explicitPath: true };
 };
 
 /**

@@ -342,6 +342,7 @@ const createReplicaObserver = (
         disks: disks.now(),
         permissionProblems: deps.permissionProblems(),
         settings: base.clusterSettings.getProblems(),
+        ignoredConfigFile: options.ignoredConfigFile,
         nodeVersion,
       }),
     },

@@ -38,6 +38,8 @@ export type RunOptions = {
   readonly logTail?: LogTail;
   /** The file that the configuration was read from, or null if there is none. */
   readonly configFile: string | null;
+  /** A configuration file that has settings, but was not read because `configFile` has settings too. */
+  readonly ignoredConfigFile?: string | null;
   /** The source of each explicitly set configuration key, if known. */
   readonly configSources?: Readonly<Record<string, ConfigOrigin>>;
   /** The value of PATH that is used to find etcd and setpriv. */

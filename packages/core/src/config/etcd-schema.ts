@@ -24,7 +24,9 @@ export const EtcdConfigSchema = z.strictObject({
   client_url: z
     .string()
     .default('https://127.0.0.1:2379')
-    .describe('Client URL of the local etcd member. It must be a loopback address and uses mutual TLS.'),
+    .describe(
+      'Client URL of the local etcd member. etcd always uses mutual TLS, even for an http URL, and listens on 127.0.0.1 unless the host is another loopback address.',
+    ),
   initial_cluster: z
     .string()
     .optional()

@@ -1,5 +1,5 @@
 import { MemberNameSchema } from '../cluster/member';
-import { isLoopbackHost, isWildcardHost, normalizeUrl, parsePlainUrl } from '../text/address';
+import { isWildcardHost, normalizeUrl, parsePlainUrl } from '../text/address';
 import { formatDuration } from '../text/duration';
 import { type InitialMember, parseInitialCluster } from './initial-cluster';
 import type { RuleProblem } from './rule-problem';
@@ -35,14 +35,8 @@ const checkPeerUrl = ({ peer_url: value }: Etcd): RuleProblem[] => {
 const checkClientUrl = ({ client_url: value }: Etcd): RuleProblem[] => {
   const problem = (rule: string): RuleProblem[] => [{ key: 'etcd.client_url', value, rule, related: [] }];
   const url = parsePlainUrl(value);
-  if (url?.rest !== '')
-    return problem('must be https://host:port on a loopback address, for example https://127.0.0.1:2379');
-  if (url.scheme !== 'https')
-    return problem('must use https, because the daemon authenticates to etcd with a client certificate');
-  if (!isLoopbackHost(url.host))
-    return problem(
-      'must use a loopback address (127.0.0.0/8, ::1 or localhost), because only the local daemon connects to etcd',
-    );
+  if (url?.rest !== '' || !['http', 'https'].includes(url.scheme))
+    return problem('must be a URL with a host and a port, for example https://127.0.0.1:2379');
   if (url.port === 0) return problem('must specify a nonzero port');
   return [];
 };

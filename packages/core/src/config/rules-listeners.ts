@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { type Address, isLoopbackHost, isWildcardHost, parseAddress, parsePlainUrl, splitList } from '../text/address';
+import { toPrivateClientUrl } from './client-url';
 import type { RuleProblem } from './rule-problem';
 import type { Config } from './schema';
 
@@ -136,7 +137,7 @@ const checkPorts = ({ etcd, listeners }: Config): RuleProblem[] => {
     etcd.peer_url === 'auto'
       ? { key: 'etcd.peer_url', value: 'auto', host: null, port: 2380 }
       : toPort('etcd.peer_url', etcd.peer_url, parsePlainUrl(etcd.peer_url)),
-    toPort('etcd.client_url', etcd.client_url, parsePlainUrl(etcd.client_url)),
+    toPort('etcd.client_url', etcd.client_url, parsePlainUrl(toPrivateClientUrl(etcd.client_url))),
     ...LISTENERS.map((name) =>
       toPort(`listeners.${name}.address`, listeners[name].address, parseAddress(listeners[name].address)),
     ),

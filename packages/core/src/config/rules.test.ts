@@ -55,6 +55,7 @@ describe('checkRules accepts', () => {
       'an election timeout of more than five heartbeats',
       { etcd: { heartbeat_interval: '100ms', election_timeout: '501ms' } },
     ],
+    ['an HTTP client URL with the address of the host', { etcd: { client_url: 'http://10.0.0.12:2379' } }],
     [
       'equal ports on different addresses',
       {
@@ -224,16 +225,11 @@ describe('checkRules rejects', () => {
       { etcd: { peer_url: 'https://0.0.0.0:2380' } },
       /must be an address that the other replicas can reach/,
     ],
+    ['a client URL with a path', { etcd: { client_url: 'http://10.0.0.12:2379/v3' } }, /must be a URL with a host and/],
     [
-      'an HTTP client URL',
-      { etcd: { client_url: 'http://127.0.0.1:2379' } },
-      /etcd\.client_url .* must use https, because the daemon/,
-    ],
-    ['a non-loopback client URL', { etcd: { client_url: 'https://10.0.0.12:2379' } }, /must use a loopback address/],
-    [
-      'a client URL that only looks like loopback',
-      { etcd: { client_url: 'https://127.0.0.1.example.org:2379' } },
-      /must use a loopback address/,
+      'a listener on the loopback port that serves the client URL',
+      { etcd: { client_url: 'http://10.0.0.12:2379' }, listeners: { public: { address: '127.0.0.1:2379' } } },
+      /must not use the same address and port as etcd\.client_url/,
     ],
     [
       'an election timeout of exactly five heartbeats',
@@ -388,7 +384,7 @@ describe('checkRules rejects', () => {
   it('several invalid keys at once, with one problem for each', () => {
     expect(
       validate({
-        etcd: { peer_url: 'http://h:2380', client_url: 'http://h:2379' },
+        etcd: { peer_url: 'http://h:2380', client_url: 'h:2379' },
         workers: { backup: { retention: -3 } },
       }),
     ).toHaveLength(3);

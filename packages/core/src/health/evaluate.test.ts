@@ -600,6 +600,11 @@ describe('evaluateHealthChecks', () => {
       ['MODE_IGNORED info: etcd.mode is "join", but the data directory was not created by a join'],
     ],
     [
+      'an ignored configuration file',
+      { ignoredConfigFile: '/etc/quorate/api.yaml' },
+      ['CONFIG_FILE_IGNORED warning: both quorate.yaml and /etc/quorate/api.yaml had settings when quorated started'],
+    ],
+    [
       'a member whose data differs from the majority',
       { corrupt: [{ name: 'n1', revision: '9', hash: '00000001', majorityHash: '00000002', majority: ['n0', 'n2'] }] },
       ['MEMBER_CORRUPT critical: at revision 9, the hash is 00000001 on n1 but 00000002 on n0, n2'],

@@ -77,6 +77,8 @@ export type HealthView = {
   readonly acme?: AcmeHealth | null | undefined;
   /** Keys or data of this replica that other users can access. */
   readonly permissionProblems?: readonly Readonly<Record<'path' | 'problem' | 'command', string>>[] | undefined;
+  /** A configuration file of this replica that has settings, but is not read. */
+  readonly ignoredConfigFile?: string | null | undefined;
   /** The Node.js version of this replica. It is undefined if the replica runs from a source checkout. */
   readonly nodeVersion?: string | undefined;
   /** The reason why this replica cannot hold the virtual IP, or null if it can or none is configured. */

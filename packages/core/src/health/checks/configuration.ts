@@ -108,6 +108,19 @@ export const configurationChecks = {
       subject: name,
     }),
   }),
+  CONFIG_FILE_IGNORED: defineCheck<{ readonly name: string; readonly file: string }>({
+    guide: 'guides/configuration#the-configuration-file',
+    example: { name: 'quorate-1', file: '/etc/quorate/api.yaml' },
+    find: (view) => (view.ignoredConfigFile ? [{ name: selfName(view), file: view.ignoredConfigFile }] : []),
+    describe: ({ name, file }) => ({
+      severity: 'warning',
+      title: `${name} ignores the settings in ${file}.`,
+      impact: 'A host reads only one configuration file, and quorate.yaml takes precedence.',
+      evidence: `both quorate.yaml and ${file} had settings when quorated started`,
+      remedy: `Move the settings that you need into quorate.yaml, delete ${file}, and restart quorated on ${name}.`,
+      subject: name,
+    }),
+  }),
   /**
    * `offsetMs` is positive if the clock is ahead of the cluster time. `others` names the replicas that it was compared
    * with, and `isOutvoted` is true if they form a majority. A single replica is compared with its latest event.

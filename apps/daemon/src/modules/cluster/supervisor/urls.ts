@@ -1,5 +1,6 @@
 // Computes the URLs that a replica listens on and advertises, from its configuration and the host's addresses.
 
+import { toPrivateClientUrl } from '@quorate/core/config/client-url';
 import type { Config } from '@quorate/core/config/schema';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -45,7 +46,7 @@ export const resolveUrls = (config: Config, host: HostAddresses): ReplicaUrls =>
   return {
     peer,
     listenPeer: isBound ? peer : `https://${bracketIpv6(host.wildcardAddress)}:${new URL(peer).port || PEER_PORT}`,
-    client: config.etcd.client_url,
+    client: toPrivateClientUrl(config.etcd.client_url),
     replica:
       replica.advertise_url === 'auto'
         ? `https://${bracketIpv6(advertisedHost(replica.address, peerHost))}:${parsePort(replica.address)}`
