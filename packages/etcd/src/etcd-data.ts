@@ -30,10 +30,14 @@ export const readEtcdData = async (etcdDir: string): Promise<EtcdData | null> =>
     buckets.get(bucket)?.get(key)?.toString('utf8') ?? null;
   const cluster = readText('cluster', 'clusterVersion');
   const storage = readText('meta', 'storageVersion');
+  // etcdutl replaces the member records and resets the Raft term to 1, but leaves the old cluster's `confState`. The
+  // first election raises the term.
+  const term = buckets.get('meta')?.get('term');
+  const isNewlyRestored = term?.length === 8 && term.readBigUInt64BE() === 1n;
   return {
     clusterVersion: cluster === null ? null : toMinorVersion(cluster),
     storageVersion: storage === null ? null : toMinorVersion(storage),
-    flaws: findFlaws(buckets.get('members') ?? new Map(), readText('meta', 'confState')),
+    flaws: isNewlyRestored ? [] : findFlaws(buckets.get('members') ?? new Map(), readText('meta', 'confState')),
   };
 };
 

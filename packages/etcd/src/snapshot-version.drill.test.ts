@@ -1,11 +1,13 @@
-// Takes a snapshot with a real etcd 3.7, and opens it with etcd 3.5, 3.6 and 3.7.
+// Takes snapshots with real etcd releases, and opens them with other releases.
 
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { evaluateEtcdChange } from '@quorate/core/cluster/etcd-change';
 import { silentLogger } from '@quorate/kit/logger';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { readEtcdData } from './etcd-data';
+import { restoreSnapshot } from './etcdutl';
 import { createSnapshotOpener } from './open-snapshot';
 import { readStorageVersion } from './snapshot-version';
 import { etcdVersionDir, testPath } from './testing/etcd-binary';
@@ -58,5 +60,27 @@ describe('a snapshot of etcd 3.7', () => {
     const opened = await openWith(etcdVersionDir('3.7'));
     expect((await opened.client.status()).version).toMatch(/^3\.7\./);
     await opened.close();
+  });
+});
+
+describe('a snapshot of etcd 3.5', () => {
+  it('is served by 3.6 after etcdutl has restored it with other member IDs', async () => {
+    const old = await startTestCluster(['127.0.21.98'], [], { etcd: etcdVersionDir('3.5') });
+    onTestFinished(old.stop);
+    const [member] = old.members;
+    if (member === undefined) throw new Error('the cluster has no members');
+    const { dataDir, name, peerUrl } = member.flags;
+    const snapshot = join(directory, 'old.db');
+    etcdctl(member.flags, 'put', 'greeting', 'saved');
+    etcdctl(member.flags, 'snapshot', 'save', snapshot);
+    await member.halt();
+    await rm(dataDir, { recursive: true });
+    const etcdutl = { binary: join(etcdVersionDir('3.6'), 'etcdutl'), path: testPath() };
+    await restoreSnapshot(etcdutl, { file: snapshot, dataDir, name, peerUrl, clusterToken: 'restored' }, signal);
+    await member.use(etcdVersionDir('3.6'));
+    const data = await readEtcdData(dataDir);
+    expect(data && evaluateEtcdChange({ servedBy: null, next: member.version(), data })).toEqual({ kind: 'serves' });
+    await member.start();
+    expect(etcdctl(member.flags, 'get', 'greeting')).toContain('saved');
   });
 });
