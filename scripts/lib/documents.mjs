@@ -47,6 +47,17 @@ export function findCodeBlocks(text) {
   }));
 }
 
+/** The page that maps the commands of other products to Quorate's. Its tables contain complete commands. */
+export const COMING_FROM_PAGE = 'docs/reference/coming-from.md';
+
+/** Returns the `quorate` and `quorated` commands in the cells of all tables. */
+export function findTableCommands(text) {
+  const rows = stripCodeBlocks(text).match(/^\|.*/gm) ?? [];
+  return rows.flatMap((row) =>
+    [...row.matchAll(/`(quorated? [^`]+)`/g)].map(([, typed]) => typed.replaceAll('\\|', '|')),
+  );
+}
+
 /** Returns the text without its fenced code blocks. */
 export function stripCodeBlocks(text) {
   return text.replace(fenced, '');

@@ -1,6 +1,7 @@
 // Ensures that every shell command in the documentation is run by some test. This file does not run the commands.
 
 import { expect, it } from 'vitest';
+import { COMING_FROM_PAGE, findTableCommands, readDocuments } from '../../../scripts/lib/documents.mjs';
 import { findCommand, readDocumentedCommands, withoutSudo } from './commands';
 import { SCENARIOS } from './scenarios';
 
@@ -47,6 +48,13 @@ it('every documented command is run in the lab or by a step of the installation 
       .filter(({ text }) => !covered.has(withoutSudo(text)) && !STOCK_AGE_COMMAND.test(text))
       .map(({ file, text }) => `${file}: ${text}`),
   ).toEqual([]);
+});
+
+it('every command in the tables for users of other products is one that a guide runs', () => {
+  const inGuides = readDocumentedCommands().map(({ text }) => withoutSudo(text));
+  const inTables: readonly string[] = findTableCommands(readDocuments('docs').get(COMING_FROM_PAGE) ?? '');
+  expect(inTables.length).toBeGreaterThan(20);
+  expect(inTables.filter((text) => !inGuides.includes(text))).toEqual([]);
 });
 
 it.each(['quorate cluster statistics', 'quorate cluster'])(
