@@ -40,6 +40,11 @@ describe('readEtcdVersion', () => {
     });
   });
 
+  it('does not report a slow binary as missing', async () => {
+    const slow = await writeScript('slow', 'exec sleep 60');
+    await expect(readEtcdVersion(slow, { timeoutMs: 50 })).rejects.toMatchObject({ code: 'TIMEOUT' });
+  });
+
   it('throws ETCD_NOT_FOUND if the file is missing, not executable or not etcd', async () => {
     await writeFile(join(directory, 'data'), 'x', { mode: 0o644 });
     const other = await writeScript('other', 'echo hello');

@@ -1,4 +1,4 @@
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 
 export type EtcdVersion = {
@@ -12,20 +12,25 @@ export type EtcdVersion = {
  * The oldest etcd that enables pre-vote by default, supports learners without flags and has fast enough transactions.
  */
 const MINIMUM = { major: 3, minor: 5 };
+/** A busy host with a slow disk needs long to load the binary. */
+const TIMEOUT_MS = 120_000;
 
 /**
  * Returns the version that an etcd binary prints for `--version`.
- * @throws AppError `ETCD_NOT_FOUND` if the binary cannot be run or is not etcd, or `ETCD_VERSION_UNSUPPORTED` below
- *   3.5.
+ * @throws AppError `ETCD_NOT_FOUND` if the binary cannot be run or is not etcd, `ETCD_VERSION_UNSUPPORTED` below
+ *   3.5, or `TIMEOUT`.
  */
 export const readEtcdVersion = async (
   binary: string,
-  options: { readonly signal?: AbortSignal } = {},
+  options: { readonly signal?: AbortSignal; readonly timeoutMs?: number } = {},
 ): Promise<EtcdVersion> => {
-  const result = await exec(binary, ['--version'], { env: {}, ...options }).catch((cause: unknown) => {
-    options.signal?.throwIfAborted();
-    throw new AppError('ETCD_NOT_FOUND', { message: `cannot run ${binary}`, cause });
-  });
+  const result = await exec(binary, ['--version'], { env: {}, timeoutMs: TIMEOUT_MS, ...options }).catch(
+    (cause: unknown) => {
+      options.signal?.throwIfAborted();
+      if (isAppError(cause, 'TIMEOUT')) throw cause;
+      throw new AppError('ETCD_NOT_FOUND', { message: `cannot run ${binary}`, cause });
+    },
+  );
   const match = /^etcd Version: ((\d+)\.(\d+)\.(\d+)\S*)/m.exec(result.stdout);
   if (match === null)
     throw new AppError('ETCD_NOT_FOUND', {

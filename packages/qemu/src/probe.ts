@@ -26,6 +26,8 @@ export type Qemu = {
  * as PVM, boots the test guest in a few seconds but cannot boot an ordinary Linux, so its limit is much shorter.
  */
 const KVM_TEST_TIMEOUT_MS = { withHardware: 10_000, withoutHardware: 1_000 };
+/** A QEMU that is slow to load on a busy host must not count as missing. */
+const VERSION_TIMEOUT_MS = 120_000;
 
 /** Locates QEMU, and selects emulation. Returns null if QEMU or qemu-img is missing, or if QEMU does not run. */
 export const probeQemu = async (searchPath: string, signal: AbortSignal): Promise<Qemu | null> => {
@@ -36,7 +38,7 @@ export const probeQemu = async (searchPath: string, signal: AbortSignal): Promis
     findExecutable('qemu-img', searchPath),
   ]);
   if (system === null || img === null) return null;
-  const result = await exec(system, ['--version'], { signal }).catch(() => null);
+  const result = await exec(system, ['--version'], { signal, timeoutMs: VERSION_TIMEOUT_MS }).catch(() => null);
   signal.throwIfAborted();
   const version = /version (\d+\.\d+\.\d+)/.exec(result?.stdout ?? '')?.[1];
   if (version === undefined) return null;
