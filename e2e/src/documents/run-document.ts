@@ -4,7 +4,7 @@ import path from 'node:path';
 import { findCodeBlocks, readDocuments } from '../../../scripts/lib/documents.mjs';
 import { apiTokenFile, readApiToken } from '../harness/administrator';
 import type { Cluster } from '../harness/cluster';
-import { childEnv, executable, repoRoot } from '../harness/paths';
+import { childEnv, repoRoot } from '../harness/paths';
 import { type CommandResult, runCommand } from '../harness/run-command';
 import { labCommandDir } from '../lab/lab-command';
 import { API_REFERENCE } from './commands';
@@ -14,16 +14,23 @@ export const RUNNABLE_DOCUMENTS: readonly string[] = [...readDocuments()].flatMa
   findCodeBlocks(text).some(({ note }) => note === 'run') ? [file] : [],
 );
 
+type RunOptions = {
+  /** The backup names that replace the example names, newest first. */
+  readonly snapshots?: readonly string[];
+  /** Types a key in the lab's terminal, and resolves when it has had its effect. */
+  readonly pressKey?: (key: string) => Promise<unknown>;
+};
+
 /**
  * Runs all `sh run` code blocks of a document in one shell. The commands are unchanged, except that example paths,
  * addresses and backup names are replaced with those of the cluster.
  *
- * @param snapshots - The backup names that replace the example names, newest first.
+ * Where the text says "Type `KEY` and Enter", the shell waits for `pressKey`.
  */
 export const runDocument = async (
   cluster: Cluster,
   file: string,
-  snapshots: readonly string[] = [],
+  { snapshots = [], pressKey }: RunOptions = {},
 ): Promise<CommandResult> => {
   const replica = cluster.replica(0);
   const dir = path.join(cluster.dir, 'documents', path.basename(file, '.md'));
@@ -33,11 +40,6 @@ export const runDocument = async (
   cpSync(path.join(repoRoot(), 'examples'), path.join(dir, 'examples'), { recursive: true });
   copyFileSync(apiTokenFile(replica), path.join(dir, 'api-token'));
   writeFileSync(path.join(bin, 'sudo'), '#!/bin/sh\nexec "$@"\n', { mode: 0o755 });
-  writeFileSync(
-    path.join(bin, 'quorated'),
-    `#!/bin/sh\nexec '${process.execPath}' '${executable('quorated')}' "$@"\n`,
-    { mode: 0o755 },
-  );
   // ssh cannot ask about host keys here, and it ignores HOME when it looks for the user's files.
   const sshOptions = `-F none -o BatchMode=yes -o StrictHostKeyChecking=accept-new -o 'UserKnownHostsFile=${dir}/known_hosts'`;
   writeFileSync(path.join(bin, 'ssh'), `#!/bin/sh\nexec /usr/bin/ssh ${sshOptions} "$@"\n`, { mode: 0o755 });
@@ -48,7 +50,19 @@ export const runDocument = async (
       .replaceAll('quorate-20260606T031500Z.db', snapshots[0] ?? '')
       .replaceAll('quorate-20260607T031500Z.db', snapshots[1] ?? '')
       .replaceAll(/https:\/\/10\.0\.0\.1(\d):8080/g, (_, index: string) => cluster.replica(Number(index)).publicUrl);
-  const blocks = findCodeBlocks(readDocuments().get(file) ?? '').filter(({ note }) => note === 'run');
+  const document = readDocuments().get(file) ?? '';
+  const keys = document.split('\n').flatMap((text, index) => {
+    const key = /^Type `(\w)` and Enter/.exec(text)?.[1];
+    const line = index + 1;
+    return key ? { line, text: `echo 'KEY ${key} ${line}'; until [ -e key-${line} ]; do sleep 0.2; done` } : [];
+  });
+  const blocks = [...findCodeBlocks(document).filter(({ note }) => note === 'run'), ...keys].toSorted(
+    (a, b) => a.line - b.line,
+  );
+  const onStdout = (text: string): void => {
+    const [, key, line] = /^KEY (\w) (\d+)$/m.exec(text) ?? [];
+    if (key !== undefined) void pressKey?.(key).finally(() => writeFileSync(path.join(dir, `key-${line}`), ''));
+  };
   const script = path.join(dir, 'script');
   writeFileSync(
     script,
@@ -63,7 +77,7 @@ export const runDocument = async (
     QUORATE_CONFIG: replica.configFile,
     QUORATE_TOKEN: readApiToken(replica),
   });
-  return runCommand(['env', '-C', dir, 'bash', script], { env, timeoutMs: 400_000 });
+  return runCommand(['env', '-C', dir, 'bash', script], { env, onStdout, timeoutMs: 400_000 });
 };
 
 /** Replaces each "…" in an example with a value that is well formed but is not a valid credential. */

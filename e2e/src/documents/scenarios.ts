@@ -148,7 +148,7 @@ const automation: readonly Step[] = [
     expectedOutput: /succeeded/,
     after: saveNewestJobId('http.request'),
   }),
-  run(0, ['quorate job show', 'quorate job logs', 'quorate job wait', 'quorate job delete']),
+  run(0, ['quorate job show', 'quorate job logs "$ID"', 'quorate job wait "$ID"', 'quorate job delete']),
   run(0, 'quorate job enqueue report.make', { after: saveNewestJobId('report.make') }),
   run(0, ['quorate job cancel', 'quorate job retry']),
   run(0, [`printf '%s\\n' '{"kind"`, 'quorate job enqueue --file']),

@@ -92,7 +92,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && hasCephGateway())('a faulty proxy
     const progress = createProgress(() => {}, { color: false });
     await enableLabNodes(getCluster(), progress);
     await bringUp({ cluster, progress });
-    await provisionVmResources(cluster, Promise.resolve(null), new AbortController().signal);
+    await provisionVmResources({ cluster, progress }, Promise.resolve(null));
 
     const client = createQuorateClient({ endpoints: [replica().publicUrl], credentials: readApiToken(replica()) });
     const reports = createQueue(client, { kind: 'report.make' });

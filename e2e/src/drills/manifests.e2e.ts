@@ -10,7 +10,7 @@ import { childEnv, repoRoot } from '../harness/paths';
 import { type CommandOptions, expectSuccess, runCommand } from '../harness/run-command';
 import { useCluster } from '../harness/test-cluster';
 import { findNodeProcesses, hasQemu } from '../harness/vm-processes';
-import { labCommandDir, writeLabCommand } from '../lab/lab-command';
+import { labCommandDir, writeLabCommands } from '../lab/lab-command';
 import { enableNodes } from '../lab/lab-vms';
 import { dieAt } from './failpoints';
 
@@ -40,7 +40,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('manifests', { t
     const cluster = getCluster();
     enableNodes(cluster, 'tcg');
     const first = await cluster.bootstrap();
-    writeLabCommand(cluster);
+    writeLabCommands(cluster);
     await expect.poll(async () => (await outputOf('node list')).match(/ ready /g)?.length, POLL).toBe(3);
     await addLinuxImage(first);
     // With these resources in place, the next change is the creation of a VM.

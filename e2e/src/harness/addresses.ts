@@ -15,6 +15,8 @@ export type ReplicaAddress = {
   readonly clientHost: string;
 };
 
+export type AddressRange = { readonly block: number; readonly first: number; readonly wholeLoopback: boolean };
+
 export const DEFAULT_PORTS = { peer: 2380, client: 2379, replica: 8443, public: 8080 } as const;
 
 /** The last octet of the first replica's address in a block. */
@@ -24,10 +26,7 @@ export const FIRST_HOST = 11;
  * Returns the address of replica `index` in a block: 127.0.<block>.<first + index> with the default ports, or 127.0.0.1
  * with separate ports.
  */
-export const replicaAddress = (
-  range: { block: number; first: number; wholeLoopback: boolean },
-  index: number,
-): ReplicaAddress => {
+export const replicaAddress = (range: AddressRange, index: number): ReplicaAddress => {
   if (range.wholeLoopback) {
     const host = `127.0.${range.block}.${range.first + index}`;
     return {

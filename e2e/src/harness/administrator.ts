@@ -2,7 +2,7 @@
  * Creates the first administrator of a test cluster through the first replica's admin socket, as `quorated init` does.
  * The password and the API token are stored next to that replica's configuration file, readable only by the owner.
  */
-import { randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { InitOutputSchema } from '@quorate/core/api/access';
@@ -30,6 +30,8 @@ export const createAdministrator = async (firstReplica: Replica): Promise<void> 
     password: readPassword(firstReplica),
     apiToken: { name: 'lab-cli', role: 'admin' },
   };
-  const { apiToken } = InitOutputSchema.parse(await firstReplica.mutate('access.init', input));
+  // With the same key, a repeated request gets the token again if the first response was lost.
+  const options = { headers: { 'idempotency-key': hash('sha256', input.password) }, timeoutMs: 120_000 };
+  const { apiToken } = InitOutputSchema.parse(await firstReplica.mutate('access.init', input, options));
   writeFileSync(apiTokenFile(firstReplica), `${apiToken?.plaintext}\n`, { mode: 0o600 });
 };

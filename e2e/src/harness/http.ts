@@ -31,6 +31,14 @@ export const sendHttpRequest = (target: HttpTarget, call: HttpRequest): Promise<
   new Promise((resolve, reject) => {
     const startedAt = performance.now();
     const body = call.body === undefined ? undefined : JSON.stringify(call.body);
+    const { timeoutMs = 10_000 } = call;
+    const signal = AbortSignal.timeout(timeoutMs);
+    const fail = (error: Error): void =>
+      reject(
+        signal.aborted
+          ? new DOMException(`${call.path} got no response within ${timeoutMs / 1_000} s`, 'AbortError')
+          : error,
+      );
     const request = (target.isTls ? httpsRequest : httpRequest)(
       {
         ...target,
@@ -39,7 +47,7 @@ export const sendHttpRequest = (target: HttpTarget, call: HttpRequest): Promise<
         path: call.path,
         method: call.method ?? 'GET',
         agent: call.agent ?? false,
-        signal: AbortSignal.timeout(call.timeoutMs ?? 10_000),
+        signal,
         headers: {
           accept: 'application/json',
           ...(call.token ? { authorization: `Bearer ${call.token}` } : {}),
@@ -52,7 +60,7 @@ export const sendHttpRequest = (target: HttpTarget, call: HttpRequest): Promise<
       (response) => {
         const chunks: Buffer[] = [];
         response.on('data', (chunk: Buffer) => chunks.push(chunk));
-        response.on('error', reject);
+        response.on('error', fail);
         response.on('end', () =>
           resolve({
             status: response.statusCode ?? 0,
@@ -63,7 +71,7 @@ export const sendHttpRequest = (target: HttpTarget, call: HttpRequest): Promise<
         );
       },
     );
-    request.on('error', reject);
+    request.on('error', fail);
     request.end(body);
   });
 

@@ -30,7 +30,8 @@ export type NodeNetworks = Awaited<ReturnType<typeof startNodeNetworks>>;
 /** This range is reserved for documentation (RFC 5737), so it hides no real destination. */
 const LAN_PREFIX = '198.51.100';
 const ROUTER_ADDRESS = `${LAN_PREFIX}.254`;
-const WAIT = { timeoutMs: 30_000, everyMs: 20 };
+/** A program that fails exits, so this limit only has to cover a very busy computer. */
+const WAIT = { timeoutMs: 300_000, everyMs: 20 };
 
 /** pasta drops capabilities before it opens the namespace, so the process that holds the namespace must have none. */
 const ROUTER_SCRIPT = `ip link set lo up

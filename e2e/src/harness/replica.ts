@@ -78,7 +78,11 @@ export type Replica = ReplicaProcess & {
   /** Calls a tRPC query over the admin socket, which avoids the cost of starting the CLI. Throws if the call fails. */
   readonly query: (procedure: string, input?: object, options?: Pick<HttpRequest, 'timeoutMs'>) => Promise<unknown>;
   /** Calls a tRPC mutation over the admin socket. Throws if the call fails. */
-  readonly mutate: (procedure: string, input: object) => Promise<unknown>;
+  readonly mutate: (
+    procedure: string,
+    input: object,
+    options?: Pick<HttpRequest, 'timeoutMs' | 'headers'>,
+  ) => Promise<unknown>;
   readonly quorated: (args: readonly string[], options?: RunOptions) => Promise<CommandResult>;
   /** Runs the `quorate` CLI against this replica's admin socket. */
   readonly quorate: (args: readonly string[], options?: RunOptions) => Promise<CommandResult>;
@@ -111,7 +115,7 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
     childEnv: (extra) => childEnv({ ...spec.daemonEnv, ...extra }),
     logFile,
     deathSignal: spec.deathSignal,
-    readyz: () => sendHttpRequest(target, { path: '/readyz', timeoutMs: 2_000 }),
+    readyz: () => sendHttpRequest(target, { path: '/readyz' }),
   });
   const callAdminSocket = async (call: HttpRequest): Promise<unknown> => {
     const response = await sendHttpRequest({ socketPath }, call);
@@ -155,7 +159,8 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
         ...options,
         path: `/trpc/${procedure}${input === undefined ? '' : `?input=${encodeURIComponent(JSON.stringify(input))}`}`,
       }),
-    mutate: (procedure, body) => callAdminSocket({ method: 'POST', path: `/trpc/${procedure}`, body }),
+    mutate: (procedure, body, options) =>
+      callAdminSocket({ ...options, method: 'POST', path: `/trpc/${procedure}`, body }),
     quorated: (args, options = {}) => run([executable('quorated'), ...args], options),
     quorate: (args, options = {}) => run([executable('quorate'), '--socket', socketPath, ...args], options),
     logTail: (lines) => (existsSync(logFile) ? lastLines(readFileSync(logFile, 'utf8'), lines) : '(no log)'),

@@ -1,5 +1,5 @@
 /**
- * Brings the lab (the local cluster of `npm start`) from the state of its last run to the requested number of voters.
+ * Brings the lab (the local cluster of `npm start`) from the state of its last run to the requested number of hosts.
  * Existing members start together, interrupted joins are resumed, and the remaining replicas join normally.
  */
 import { existsSync, readFileSync } from 'node:fs';
@@ -7,104 +7,111 @@ import { createAdministrator } from '../harness/administrator';
 import type { Cluster } from '../harness/cluster';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
-import { writeLabCommand } from './lab-command';
+import { writeLabCommands } from './lab-command';
 import { hasMemberData } from './lab-state';
-import type { Progress } from './progress';
+import { runStep, type StepContext, StepError } from './steps';
 import { watchJoin } from './watch-join';
 
-export type BringUpContext = { readonly cluster: Cluster; readonly progress: Progress };
+export type BringUpContext = Omit<StepContext, 'cluster'> & { readonly cluster: Cluster };
 
-/** A join that takes longer has a problem, which the joining replica's log explains. */
-const JOIN_TIMEOUT_MS = 120_000;
-const READY_TIMEOUT_MS = 60_000;
+/** How long one attempt waits for a replica, after which the lab says that it is still waiting. */
+const ATTEMPT_MS = 30_000;
+const JOIN_COMMAND_TIMEOUT_MS = 300_000;
+export const REMEDY =
+  'The logs give the cause. If the computer is busy, close other programs and start the lab again, which continues where it stopped. --fresh starts over.';
 
-/** Starts or joins all replicas, creates the administrator, and waits until every replica is a voter. */
+/** Starts or joins all replicas, creates the administrator, and waits until every replica is a ready member. */
 export const bringUp = async (lab: BringUpContext): Promise<void> => {
   const { cluster, progress } = lab;
-  const serving = await resume(lab);
-  await createAdministrator(cluster.replica(0));
-  writeLabCommand(cluster);
-  // Join all replicas concurrently, so that one is checked and started while another is admitted. With etcd 3.6 or
-  // later, no replica has to wait for the cluster to settle.
-  const joiners = cluster.replicas.filter((replica) => !serving.includes(replica));
-  await Promise.all(joiners.map(async (joiner) => (await continueJoin(lab, joiner)) || join(lab, joiner)));
-  const names = cluster.replicas.map((replica) => replica.name);
-  await cluster.waitVoters(cluster.replica(0), names, READY_TIMEOUT_MS);
-  progress.step('', names.length === 1 ? 'the voter is reachable' : `all ${names.length} voters are reachable`);
-};
-
-/**
- * Starts the first replica and all others that have member data. They start together because they need each other for
- * quorum. Returns the replicas that became ready.
- */
-const resume = async ({ cluster, progress }: BringUpContext): Promise<readonly Replica[]> => {
-  const [first, ...others] = cluster.replicas;
-  if (!first) return [];
-  const members = [first, ...others.filter((replica) => hasMemberData(replica.dir))];
-  for (const replica of members) {
+  const first = cluster.replica(0);
+  const step = <T>(action: string, attempt: () => Promise<T>) =>
+    runStep(lab, { subject: first.name, action, remedy: REMEDY }, attempt);
+  // The members need each other for a quorum, so they start together.
+  const resumed = cluster.replicas.filter((replica) => replica === first || hasMemberData(replica.dir));
+  for (const replica of resumed) {
     replica.ensureConfig();
     progress.step(replica.name, hasMemberData(replica.dir) ? 'starting with existing data' : 'creating a new cluster');
     replica.start();
   }
-  const ready = members.map(async (replica) => {
-    await replica.waitReady({ timeoutMs: READY_TIMEOUT_MS });
-    progress.step(replica.name, 'ready, voter');
-    return replica;
-  });
-  const [firstReady, ...othersReady] = await Promise.allSettled(ready);
-  if (firstReady?.status === 'rejected') throw firstReady.reason;
-  return [first, ...othersReady.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))];
+  await waitUntilReady(lab, first, resumed);
+  await step('create the administrator', () => createAdministrator(first));
+  writeLabCommands(cluster);
+
+  const { members } = await step('list the members', () => cluster.members(first));
+  const resumeOrJoin = async (replica: Replica): Promise<void> => {
+    const isMember = resumed.includes(replica) && members.some(({ name }) => name === replica.name);
+    if (!(isMember && (await canResume(lab, replica)))) await join(lab, replica);
+  };
+  // Join all replicas concurrently, so that one is checked and started while another is admitted.
+  await Promise.all(cluster.replicas.slice(1).map(resumeOrJoin));
+  const voters = await step('reach all hosts', () => countVoters(cluster));
+  progress.step('', voters === 1 ? 'the voter is reachable' : `all ${voters} voters are reachable`);
 };
 
-/**
- * Resumes a join that was interrupted after the join command but before etcd wrote data. The daemon continues the join
- * when it starts. Returns false if there is no such join or if it fails.
- */
-const continueJoin = async ({ cluster, progress }: BringUpContext, joiner: Replica): Promise<boolean> => {
-  if (hasMemberData(joiner.dir) || !isConfiguredToJoin(joiner)) return false;
-  progress.step(joiner.name, 'resuming an interrupted join');
-  joiner.start();
-  try {
-    await watchJoin(cluster, joiner, {
-      via: cluster.replica(0),
-      log: (text) => progress.step(joiner.name, text),
-      timeoutMs: JOIN_TIMEOUT_MS,
-    });
-    return true;
-  } catch {
-    return false;
-  }
+/** Restarts each of `needed` that exits. */
+const waitUntilReady = async (lab: BringUpContext, replica: Replica, needed = [replica]): Promise<void> => {
+  await runStep(lab, { subject: replica.name, action: 'start', remedy: REMEDY }, () => {
+    for (const member of needed) if (!member.isRunning()) member.start();
+    return replica.waitReady({ timeoutMs: ATTEMPT_MS });
+  });
+  lab.progress.step(replica.name, 'ready');
+};
+
+const canResume = (lab: BringUpContext, replica: Replica): Promise<boolean> =>
+  waitUntilReady(lab, replica).then(
+    () => true,
+    (error: unknown) => (error instanceof StepError ? false : Promise.reject(error)),
+  );
+
+/** Throws unless all of the lab's hosts are ready. A user can have made one a standby, or can have added the spare. */
+const countVoters = async (cluster: Cluster): Promise<number> => {
+  const ready = (await cluster.members(cluster.replica(0))).members.filter(({ phase }) => phase === 'ready');
+  const missing = cluster.replicas.filter((replica) => !ready.some(({ name }) => name === replica.name));
+  if (missing.length > 0) throw new Error(`not ready: ${missing.map(({ name }) => name).join(', ')}`);
+  return ready.filter(({ role }) => role === 'voter').length;
 };
 
 const isConfiguredToJoin = (replica: Replica): boolean =>
   existsSync(replica.configFile) && /^\s+mode: "?join/m.test(readFileSync(replica.configFile, 'utf8'));
 
-const join = async ({ cluster, progress }: BringUpContext, joiner: Replica): Promise<void> => {
+/** A daemon continues an interrupted join when it starts. If it exits again, the join begins again with a new token. */
+const join = async (lab: BringUpContext, joiner: Replica): Promise<void> => {
+  const log = (text: string) => lab.progress.step(joiner.name, text);
+  await joiner.stop();
+  let startsLeft = !hasMemberData(joiner.dir) && isConfiguredToJoin(joiner) ? 1 : 0;
+  await runStep(lab, { subject: joiner.name, action: 'join the cluster', remedy: REMEDY }, async () => {
+    if (!joiner.isRunning()) {
+      if (startsLeft > 0) log('resuming an interrupted join');
+      else startsLeft = await prepareJoin(lab, joiner).then(() => 2);
+      lab.signal?.throwIfAborted();
+      startsLeft -= 1;
+      joiner.start();
+    }
+    await watchJoin(lab.cluster, joiner, { via: lab.cluster.replica(0), log, timeoutMs: ATTEMPT_MS });
+  });
+};
+
+const prepareJoin = async ({ cluster, progress }: BringUpContext, joiner: Replica): Promise<void> => {
   const via = cluster.replica(0);
   const hasData = hasMemberData(joiner.dir);
-  if (hasData || isConfiguredToJoin(joiner))
+  if (hasData)
     progress.warn(
       joiner.name,
       'cannot start with its existing data; moving the data to the set-aside directory and rejoining',
     );
-  await joiner.stop();
   const joinToken = await cluster.createJoinToken(via, { name: joiner.name });
   progress.step(joiner.name, 'join token created, running preflight checks');
   const onStdout = lineByLine((line) => printFailedCheck(line, (text) => progress.step(joiner.name, text)));
+  const extraArgs = hasData ? ['--force'] : [];
   const command = await cluster.join(joiner, {
     via,
     joinToken,
     onStdout,
-    extraArgs: hasData ? ['--force'] : [],
+    extraArgs,
+    timeoutMs: JOIN_COMMAND_TIMEOUT_MS,
   });
-  expectSuccess(`quorated join for ${joiner.name}`, command);
+  expectSuccess('quorated join', command);
   progress.step(joiner.name, `${command.stdout.match(/^pass /gm)?.length ?? 0} preflight checks passed`);
-  joiner.start();
-  await watchJoin(cluster, joiner, {
-    via,
-    log: (text) => progress.step(joiner.name, text),
-    timeoutMs: JOIN_TIMEOUT_MS,
-  });
 };
 
 /** Prints only the preflight warnings and failures, and the indented fixes below them. */

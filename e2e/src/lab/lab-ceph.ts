@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { type ProcessCephHost, startProcessCephHost } from '@quorate/host/service/ceph/process-host';
 import { hasProgram } from '@quorate/host/service/disks/programs';
-import { FIRST_HOST, hasWholeLoopback, replicaAddress } from '../harness/addresses';
+import { type AddressRange, hasWholeLoopback, replicaAddress } from '../harness/addresses';
 import { runCommand } from '../harness/run-command';
 import { hasQemu } from '../harness/vm-processes';
 import { LabError } from './lab-error';
@@ -50,12 +50,12 @@ export const requireCeph = async (): Promise<void> => {
 };
 
 /** Starts the host services of `count` replicas, and the Ceph daemons of an earlier run. */
-export const startLabCeph = async (labDir: string, count: number) => {
+export const startLabCeph = async (labDir: string, range: AddressRange, count: number) => {
   const hosts: ProcessCephHost[] = [];
   const close = async (): Promise<void> => void (await Promise.all(hosts.map((host) => host.close())));
   try {
     for (let index = 0; index < count; index += 1) {
-      const address = replicaAddress({ block: 0, first: FIRST_HOST, wholeLoopback: true }, index).host;
+      const address = replicaAddress(range, index).host;
       hosts.push(await startProcessCephHost({ ...DISKS, dir: getHostDir(labDir, index), address }));
     }
   } catch (error) {

@@ -1,25 +1,35 @@
 /**
- * Generates a `quorate` wrapper script for lab users. The script authenticates as the lab's administrator and lists all
- * replicas as endpoints, so the CLI fails over when a replica dies.
+ * Generates the `quorate` and `quorated` scripts for lab users. `quorate` authenticates as the lab's administrator and
+ * lists all replicas as endpoints, so it fails over when a replica dies.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { apiTokenFile } from '../harness/administrator';
 import type { Cluster } from '../harness/cluster';
-import { executable } from '../harness/paths';
+import { childEnv, executable } from '../harness/paths';
 
-/** Returns the directory that contains the script, which users add to PATH. */
+/** Returns the directory that contains the scripts, which users add to PATH. */
 export const labCommandDir = (cluster: Cluster): string => path.join(cluster.dir, 'bin');
 
-/** Writes the script. It is rewritten on each start because the addresses and the Node.js path may have changed. */
-export const writeLabCommand = (cluster: Cluster): void => {
+const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
+
+/** Writes the scripts. They are rewritten on each start because the addresses and the Node.js path may have changed. */
+export const writeLabCommands = (cluster: Cluster): void => {
+  const first = cluster.replica(0);
   const endpoints = cluster.replicas.map(({ publicUrl }) => publicUrl).join(',');
-  const script = [
-    '#!/bin/sh',
-    `: "\${QUORATE_ENDPOINTS:=${endpoints}}" "\${QUORATE_TOKEN:=$(cat '${apiTokenFile(cluster.replica(0))}')}"`,
-    'export QUORATE_ENDPOINTS QUORATE_TOKEN',
-    `exec '${process.execPath}' '${executable('quorate')}' "$@"`,
-  ];
+  const write = (name: 'quorate' | 'quorated', ...lines: string[]): void => {
+    const script = ['#!/bin/sh', ...lines, `exec ${quote(process.execPath)} ${quote(executable(name))} "$@"`];
+    writeFileSync(path.join(labCommandDir(cluster), name), `${script.join('\n')}\n`, { mode: 0o755 });
+  };
   mkdirSync(labCommandDir(cluster), { recursive: true });
-  writeFileSync(path.join(labCommandDir(cluster), 'quorate'), `${script.join('\n')}\n`, { mode: 0o755 });
+  write(
+    'quorate',
+    `: "\${QUORATE_ENDPOINTS:=${endpoints}}" "\${QUORATE_TOKEN:=$(cat ${quote(apiTokenFile(first))})}"`,
+    'export QUORATE_ENDPOINTS QUORATE_TOKEN',
+  );
+  write(
+    'quorated',
+    `[ -n "$QUORATE_CONFIG" ] || export QUORATE_CONFIG=${quote(first.configFile)}`,
+    `export PATH=${quote(childEnv()['PATH'] ?? '')}`,
+  );
 };

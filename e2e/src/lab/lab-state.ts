@@ -8,6 +8,7 @@ import { checkIdentityVersion } from '@quorate/core/versions/oldest-supported';
 import * as z from 'zod';
 import { isAlive } from '../harness/processes';
 import { LabError } from './lab-error';
+import { formatLabCommand } from './lab-options';
 
 const LabStateSchema = z.object({
   v: z.literal(1),
@@ -60,7 +61,9 @@ export const requireSupportedLabData = (dir: string, count: number): void => {
     if (!existsSync(file)) continue;
     const error = checkIdentityVersion(readFileSync(file, 'utf8'), { subject: `the lab in ${dir} was created by` });
     if (error !== null)
-      throw new LabError(`${error.message}. Run "npm start -- --fresh" to delete that lab and create a new one.`);
+      throw new LabError(
+        `${error.message}. Run "${formatLabCommand('--fresh')}" to delete that lab and create a new one.`,
+      );
   }
 };
 

@@ -12,18 +12,21 @@ import { findKvmBootProblem, findKvmDeviceProblem, probeQemu } from '@quorate/qe
 import type { Cluster } from '../harness/cluster';
 import { createVmHelpers } from '../harness/node-host';
 import { listMissingForOverlay } from '../harness/overlay-requirements';
-import { repoRoot } from '../harness/paths';
+import { repoRoot, stateDir } from '../harness/paths';
 import { sendSignal } from '../harness/processes';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { cutPower, findNodeProcesses, hasQemu, sendQmpCommand } from '../harness/vm-processes';
 import { waitFor } from '../harness/wait-for';
+import { type BringUpContext, REMEDY } from './bring-up';
 import type { Progress } from './progress';
+import { runStep } from './steps';
 
 /** The name of the shared pool, and of its directory in the lab's directory. */
 export const SHARED_POOL = 'shared';
 const LINUX_IMAGE = 'tiny-linux';
 const READY_TIMEOUT_MS = 60_000;
+const COMMAND_TIMEOUT_MS = 300_000;
 const POWER_OFF_TIMEOUT_MS = 15_000;
 
 const isNode = (replica: Replica): boolean => {
@@ -48,14 +51,21 @@ export const enableLabNodes = async (cluster: Cluster, progress: Progress): Prom
  * Enables the node role in each replica's configuration, also in a lab that was created before QEMU was installed. Call
  * this before the replicas start. Forwarded ports bind to each replica's local address.
  */
-export const enableNodes = (cluster: Cluster, accel: 'kvm' | 'tcg'): void => {
-  for (const replica of cluster.replicas) {
+export const enableNodes = ({ replicas }: Pick<Cluster, 'replicas'>, accel: 'kvm' | 'tcg'): void => {
+  for (const replica of replicas) {
     if (isNode(replica)) continue;
     appendFileSync(
       replica.configFile,
       `node:\n  enabled: true\n  allow_shared_user: true\n  accel: ${accel}\n  forward_address: "${replica.address.host}"\n  network:\n    allow_fallback: true\n`,
     );
   }
+};
+
+/** Writes the configuration of a new host, which runs VMs if the `original` does. */
+export const copyNodeSettings = (original: Replica, replica: Replica): void => {
+  replica.ensureConfig();
+  if (!isNode(original)) return;
+  enableNodes({ replicas: [replica] }, /accel: "?kvm/.test(readFileSync(original.configFile, 'utf8')) ? 'kvm' : 'tcg');
 };
 
 /** Returns true if the lab can run overlay networks. Otherwise, warns about what is missing. */
@@ -98,28 +108,21 @@ export const buildLinux = async (signal: AbortSignal): Promise<string | null> =>
  * Creates the shared pool and the image if they are missing, and returns a summary for the user. `linux` is the result
  * of `buildLinux`.
  */
-export const provisionVmResources = async (
-  cluster: Cluster,
-  linux: Promise<string | null>,
-  signal: AbortSignal,
-): Promise<string> => {
-  // Lab users often kill a replica right away, so the image is added through any replica that is still running.
-  const addImageViaAnyReplica = async (): Promise<string> =>
-    addImage(cluster.replicas.find((replica) => replica.pid() !== null) ?? cluster.replica(0), linux);
-  const imageAdded = addImageViaAnyReplica().catch(() =>
-    waitFor(addImageViaAnyReplica, {
-      timeoutMs: READY_TIMEOUT_MS,
-      everyMs: 1_000,
-      signal,
-      description: `the image ${LINUX_IMAGE} to be added`,
-    }),
-  );
-  const [image] = await Promise.all([imageAdded, addPool(cluster)]);
+export const provisionVmResources = async (lab: BringUpContext, linux: Promise<string | null>): Promise<string> => {
+  const { cluster } = lab;
+  // Lab users often switch a host off right away, so each attempt uses any replica that is still running.
+  const step = <T>(action: string, attempt: (replica: Replica) => Promise<T>) =>
+    runStep(lab, { subject: 'VMs', action, remedy: REMEDY }, () =>
+      attempt(cluster.replicas.find((replica) => replica.isRunning()) ?? cluster.replica(0)),
+    );
+  const [image] = await Promise.all([
+    step(`add the image ${LINUX_IMAGE}`, (replica) => addImage(replica, linux)),
+    step(`create the pool ${SHARED_POOL}`, (replica) => addPool(cluster, replica)),
+  ]);
   return `every host runs VMs, with the storage pool "${SHARED_POOL}" and the image ${image}`;
 };
 
-const addPool = async (cluster: Cluster): Promise<void> => {
-  const replica = cluster.replica(0);
+const addPool = async (cluster: Cluster, replica: Replica): Promise<void> => {
   const nodes = cluster.replicas.map(({ name }) => name);
   const isReady = async () => {
     const listed = await createVmHelpers(replica).listNodes();
@@ -148,12 +151,13 @@ const addImage = async (replica: Replica, linux: Promise<string | null>): Promis
   if (existing !== undefined && existing.status.phase !== 'failed') return LINUX_IMAGE;
   const problem = await linux;
   if (problem !== null) return `tiny (failed to build ${LINUX_IMAGE}: ${problem})`;
-  const image = path.join(repoRoot(), '.quorate/tools', `${LINUX_IMAGE}.qcow2`);
+  const image = stateDir('tools', `${LINUX_IMAGE}.qcow2`);
   const file = imageFileName(LINUX_IMAGE);
-  expectSuccess(`the upload of ${LINUX_IMAGE}`, await replica.quorate(['file', 'put', image, '--name', file]));
+  const runCli = (...args: string[]) => replica.quorate(args, { timeoutMs: COMMAND_TIMEOUT_MS });
+  expectSuccess(`the upload of ${LINUX_IMAGE}`, await runCli('file', 'put', image, '--name', file));
   const request = { metadata: { name: LINUX_IMAGE }, spec: { file } };
   const { jobId } = ImageTaskSchema.parse(await replica.mutate('images.create', request));
-  expectSuccess(`adding ${LINUX_IMAGE}`, await replica.quorate(['job', 'wait', jobId]));
+  expectSuccess(`adding ${LINUX_IMAGE}`, await runCli('job', 'wait', jobId));
   return LINUX_IMAGE;
 };
 

@@ -6,21 +6,31 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { serveReadOnlyHost } from '@quorate/host/service/read-only';
-import { hasWholeLoopback } from '../harness/addresses';
+import { untilAborted } from '@quorate/kit/abort';
+import { FIRST_HOST, hasWholeLoopback } from '../harness/addresses';
 import { type Cluster, createCluster } from '../harness/cluster';
-import { repoRoot } from '../harness/paths';
+import { isInstalledPackage, stateDir } from '../harness/paths';
 import { describeExit } from '../harness/replica-process';
 import { cutPower, hasQemu } from '../harness/vm-processes';
-import { bringUp } from './bring-up';
+import { type BringUpContext, bringUp, REMEDY } from './bring-up';
 import { buildDashboard } from './build-dashboard';
+import { powerOffHost, watchHostKeys } from './host-keys';
 import { CEPH_DIR, hasCephCluster, type LabCeph, requireCeph, startLabCeph } from './lab-ceph';
 import { LabError } from './lab-error';
-import { DEFAULT_REPLICAS, evenCountWarning, type LabOptions, MAX_REPLICAS } from './lab-options';
+import {
+  DEFAULT_REPLICAS,
+  evenCountWarning,
+  formatLabCommand,
+  formatRestartCommand,
+  LAB_CONFIG,
+  type LabOptions,
+  MAX_REPLICAS,
+} from './lab-options';
 import {
   countReplicas,
+  hasMemberData,
   type LabState,
   lockLab,
   readLabState,
@@ -39,11 +49,16 @@ import {
 } from './lab-vms';
 import { findPortsInUse } from './port-holder';
 import { createProgress, type Progress } from './progress';
+import { createSpareHost, SPARE, type SpareHost } from './spare-host';
+import { runStep } from './steps';
 import { formatLabSummary } from './summary';
+
+const OTHER_SUBNET = `To run another lab at other addresses, use "${formatLabCommand('--subnet N')}".`;
 
 /** Runs the lab until Ctrl-C is pressed, and resolves to the exit status. */
 export const runLab = async (options: LabOptions): Promise<number> => {
-  const dir = path.join(repoRoot(), '.quorate/lab');
+  const dir = stateDir(options.subnet === 0 ? 'lab' : `lab-${options.subnet}`);
+  const range = { block: options.subnet, first: FIRST_HOST, wholeLoopback: await hasWholeLoopback() };
   const progress = createProgress((text) => process.stdout.write(text), { color: process.stdout.isTTY === true });
   if (!options.fresh) requireSupportedLabData(dir, MAX_REPLICAS);
   const usesCeph = options.ceph || (!options.fresh && hasCephCluster(dir, MAX_REPLICAS));
@@ -51,7 +66,7 @@ export const runLab = async (options: LabOptions): Promise<number> => {
   const holder = lockLab(dir);
   if (holder !== null)
     throw new LabError(
-      `another lab is already running (pid ${holder}). Stop it with Ctrl-C in its terminal or with "kill ${holder}".`,
+      `another lab is already running (pid ${holder}). Stop it with Ctrl-C in its terminal or with "kill ${holder}". ${OTHER_SUBNET}`,
     );
   let ceph: LabCeph | null = null;
   // The path of a Unix socket must be short, so the directory is not in the lab's.
@@ -61,26 +76,27 @@ export const runLab = async (options: LabOptions): Promise<number> => {
     if (options.fresh) await cutPower(dir);
     const state = planState(options, dir);
     if (usesCeph) {
-      ceph = await startLabCeph(dir, state.desired);
+      ceph = await startLabCeph(dir, range, state.desired);
       progress.warn('networks', "VMs get only port forwards, because the lab's overlay networks cannot reach Ceph");
     }
+    const hostEnv = { QUORATE_HOST__SERVICE_DIR: serviceDir };
     const cluster = await createCluster({
       dir,
       count: state.desired,
-      block: 0,
-      wholeLoopback: await hasWholeLoopback(),
+      ...range,
       overlay: !usesCeph && checkOverlaySupport(progress),
       resume: true,
       deathSignal: 'SIGTERM',
-      config: { hasAutomaticBackups: true },
-      getDaemonEnv: ceph?.getDaemonEnv ?? (() => ({ QUORATE_HOST__SERVICE_DIR: serviceDir })),
+      config: LAB_CONFIG,
+      getDaemonEnv: ceph?.getDaemonEnv ?? (() => hostEnv),
     });
     await waitForFreePorts(cluster, progress).catch(async (error: unknown) => {
       await cluster.networks?.close();
       throw error;
     });
     await prepareNetworks(cluster, progress);
-    return await runUntilStopped({ cluster, ceph, state, dir, progress });
+    const spare = createSpareHost(cluster, range, hostEnv);
+    return await runUntilStopped({ cluster, spare, ceph, subnet: options.subnet, progress });
   } finally {
     await ceph?.close();
     await stopHostService();
@@ -97,6 +113,7 @@ const planState = (options: LabOptions, dir: string): LabState => {
       'networks',
       CEPH_DIR,
       SHARED_POOL,
+      SPARE,
       ...Array.from({ length: MAX_REPLICAS }, (_, index) => `quorate-${index}`),
     ])
       rmSync(path.join(dir, name), { recursive: true, force: true });
@@ -127,154 +144,112 @@ const waitForFreePorts = async (cluster: Cluster, progress: Progress): Promise<v
     await sleep(500);
   if (portsInUse.length === 0) return;
   throw new LabError(
-    `the lab needs ports that are already in use:\n${portsInUse.map((port) => `  ${port.address} (${port.label}): ${port.holder}`).join('\n')}\nStop these processes and try again.`,
+    `the lab needs ports that are already in use:\n${portsInUse.map((port) => `  ${port.address} (${port.label}): ${port.holder}`).join('\n')}\nStop these processes and try again. ${OTHER_SUBNET}`,
   );
 };
 
 type LabContext = {
   readonly cluster: Cluster;
   readonly ceph: LabCeph | null;
-  readonly state: LabState;
-  readonly dir: string;
+  readonly spare: SpareHost;
+  readonly subnet: number;
   readonly progress: Progress;
 };
 
-const runUntilStopped = async ({ cluster, ceph, state, dir, progress }: LabContext): Promise<number> => {
-  const stopping = onStopSignals(progress, { cluster, ceph });
-  const warning = evenCountWarning(state.desired);
+const runUntilStopped = async (lab: LabContext): Promise<number> => {
+  const { cluster, progress } = lab;
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  onStopSignals(lab, stopping);
+  const { length } = cluster.replicas;
+  const warning = evenCountWarning(length);
   progress.print(
-    `Quorate lab: ${state.desired} ${state.desired === 1 ? 'replica' : 'replicas'} in ${path.relative(process.cwd(), dir) || dir}${warning ? `\n${warning}` : ''}\n`,
+    `Quorate lab: ${length} ${length === 1 ? 'replica' : 'replicas'} in ${path.relative(process.cwd(), cluster.dir)}${warning ? `\n${warning}` : ''}\n`,
   );
-  const building = new AbortController();
-  const clusterReady = startClusterAndVms({ cluster, progress }, building.signal);
-  const dashboardBuilt = buildDashboard(progress, building.signal);
-  const isClusterReadyFirst = Promise.race([dashboardBuilt.then(() => false), clusterReady.then(() => true)]);
-  const noticePrinted = isClusterReadyFirst.then(
-    (isFirst) => isFirst && progress.step('dashboard', 'still building; the first build takes about a minute'),
+  const hasFailed = await Promise.race([start(lab, signal), untilAborted(signal)]).then(
+    () => false,
+    (error: unknown) => {
+      if (!signal.aborted) progress.print(describeFailure(error, cluster));
+      return !signal.aborted;
+    },
   );
-  const up = Promise.all([clusterReady, dashboardBuilt, noticePrinted]).then(async () => {
-    const status = await cluster.status(cluster.replica(0));
-    progress.print(formatLabSummary(cluster, { status, seconds: progress.elapsedSeconds(), hasCeph: ceph !== null }));
-  });
-  const failure = await Promise.race([up, stopping.requested]).then(
-    () => null,
-    (error: unknown) => error,
-  );
-  if (failure === null && !stopping.isRequested()) {
-    const keyboard = startRestartPrompt(cluster, progress, stopping.isRequested);
-    await stopping.requested;
-    keyboard.close();
-  } else {
-    up.catch(() => {});
-    if (!stopping.isRequested()) progress.print(describeFailure(failure, cluster));
-  }
-  building.abort();
-  await stopInOrder(cluster, progress);
-  return failure === null ? 0 : 1;
+  if (!hasFailed) await untilAborted(signal);
+  stopping.abort();
+  await stopInOrder(lab);
+  return hasFailed ? 1 : 0;
+};
+
+/** Resolves when the lab is ready for its user. */
+const start = async (lab: LabContext, signal: AbortSignal): Promise<void> => {
+  const { cluster, spare, subnet, progress } = lab;
+  const context = { cluster, progress, signal };
+  // A spare that has joined can be needed for the quorum.
+  if (hasMemberData(spare.replica.dir)) await spare.start();
+  const clusterReady = startClusterAndVms(context);
+  const dashboardBuilt = isInstalledPackage() ? Promise.resolve() : buildDashboard(progress, signal);
+  const isClusterReadyFirst = await Promise.race([dashboardBuilt.then(() => false), clusterReady.then(() => true)]);
+  if (isClusterReadyFirst) progress.step('dashboard', 'still building; the first build takes about a minute');
+  await Promise.all([clusterReady, dashboardBuilt]);
+  const first = cluster.replica(0);
+  const step = { subject: first.name, action: 'read the status', remedy: REMEDY };
+  const status = await runStep(context, step, () => cluster.status(first));
+  const seconds = progress.elapsedSeconds();
+  progress.print(formatLabSummary(cluster, { status, seconds, subnet, hasCeph: lab.ceph !== null }));
+  watchHostKeys({ replicas: cluster.replicas, spare, input: process.stdin }, progress, signal);
 };
 
 /**
- * Resolves when all replicas are voters. The VM pool and image are set up in the background, because the lab is usable
+ * Resolves when all replicas are ready. The VM pool and image are set up in the background, because the lab is usable
  * without them.
  */
-const startClusterAndVms = async (
-  { cluster, progress }: Pick<LabContext, 'cluster' | 'progress'>,
-  signal: AbortSignal,
-): Promise<void> => {
+const startClusterAndVms = async (context: Required<BringUpContext>): Promise<void> => {
+  const { cluster, progress, signal } = context;
   const linux = hasQemu() ? buildLinux(signal) : null;
   if (linux !== null) await enableLabNodes(cluster, progress);
-  await bringUp({ cluster, progress });
+  await bringUp(context);
   if (linux === null)
     return progress.warn(
       'VMs',
       'to run VMs, install QEMU (apt install --no-install-recommends qemu-system-x86 qemu-utils) and restart the lab',
     );
-  void provisionVmResources(cluster, linux, signal).then(
+  void provisionVmResources(context, linux).then(
     (summary) => progress.step('VMs', summary),
-    (error: unknown) => signal.aborted || progress.warn('VMs', error instanceof Error ? error.message : String(error)),
+    (error: unknown) => signal.aborted || progress.print(error instanceof Error ? error.message : String(error)),
   );
 };
 
 const describeFailure = (failure: unknown, cluster: Cluster): string => {
   const logs = cluster.replicas.map((replica) => `  ${path.relative(process.cwd(), replica.logFile)}`).join('\n');
-  return `\nThe lab failed to start: ${failure instanceof Error ? failure.message : String(failure)}\nLog files:\n${logs}`;
+  return `\nThe lab failed to start. ${failure instanceof Error ? failure.message : String(failure)}\nLog files:\n${logs}`;
 };
 
-/** Installs the signal handlers. The first signal resolves `requested`. The second kills everything and exits. */
-const onStopSignals = (
-  progress: Progress,
-  lab: Pick<LabContext, 'cluster' | 'ceph'>,
-): { readonly requested: Promise<void>; readonly isRequested: () => boolean } => {
-  let isRequested = false;
-  const requested = new Promise<void>((resolve) => {
-    const onSignal = () => {
-      if (isRequested) {
-        progress.print('stopping immediately');
-        void stopImmediately(lab).then(() => process.exit(1));
-        return;
-      }
-      isRequested = true;
-      resolve();
-    };
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, onSignal);
-  });
-  return { requested, isRequested: () => isRequested };
+/** Installs the signal handlers. The first signal aborts `stopping`. The second kills everything and exits. */
+const onStopSignals = (lab: LabContext, stopping: AbortController): void => {
+  const onSignal = (): void => {
+    if (stopping.signal.aborted) {
+      lab.progress.print('stopping immediately');
+      void stopImmediately(lab).then(() => process.exit(1));
+    }
+    stopping.abort();
+  };
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, onSignal);
 };
 
-const stopImmediately = async ({ cluster, ceph }: Pick<LabContext, 'cluster' | 'ceph'>): Promise<void> => {
-  await Promise.all(cluster.replicas.map((replica) => replica.killAll()));
+const stopImmediately = async ({ cluster, spare, ceph }: LabContext): Promise<void> => {
+  await Promise.all([...cluster.replicas, spare.replica].map(powerOffHost));
   await cluster.close({ keepFiles: true });
   await ceph?.close();
   unlockLab(cluster.dir);
 };
 
 /** Stops the replicas one at a time, newest first, and then the VMs. The last replica needs no leadership transfer. */
-const stopInOrder = async (cluster: Cluster, progress: Progress): Promise<void> => {
-  const running = cluster.replicas.filter((replica) => replica.isRunning()).reverse();
+const stopInOrder = async ({ cluster, spare, subnet, progress }: LabContext): Promise<void> => {
+  const running = [...cluster.replicas, spare.replica].filter((replica) => replica.isRunning()).reverse();
   progress.print(
     `\nStopping ${running.length} ${running.length === 1 ? 'replica' : 'replicas'} (press Ctrl-C again to stop immediately)`,
   );
   for (const replica of running) progress.step(replica.name, `stopped (${describeExit(await replica.stop())})`);
   await powerOffVms(cluster, progress);
   await cluster.close({ keepFiles: true });
-  progress.print('The lab has stopped. Its data is kept for the next "npm start".');
-};
-
-/**
- * Reports replicas that exit and lets the user restart them. Typing a replica's number restarts that replica. Without a
- * terminal, SIGUSR2 restarts all exited replicas.
- */
-const startRestartPrompt = (
-  cluster: Cluster,
-  progress: Progress,
-  isStopping: () => boolean,
-): { readonly close: () => void } => {
-  const watch = (index: number) => {
-    const replica = cluster.replica(index);
-    void replica.exited().then((exit) => {
-      if (!isStopping())
-        progress.warn(
-          replica.name,
-          `exited (${describeExit(exit)}); to restart it, type ${index} and press Enter, or run: kill -USR2 ${process.pid}`,
-        );
-    });
-  };
-  for (const index of cluster.replicas.keys()) watch(index);
-  const restart = (index: number): void => {
-    const replica = cluster.replicas[index];
-    if (!replica || replica.isRunning() || isStopping()) return;
-    progress.step(replica.name, 'restarting');
-    replica.start();
-    watch(index);
-    replica.waitReady().then(
-      () => progress.step(replica.name, 'ready, voter'),
-      () => {},
-    );
-  };
-  process.on('SIGUSR2', () => [...cluster.replicas.keys()].map(restart));
-  const lines = createInterface({ input: process.stdin }).on(
-    'line',
-    (line) => /^\d$/.test(line.trim()) && restart(Number(line)),
-  );
-  return { close: () => lines.close() };
+  progress.print(`The lab has stopped. Its data is kept for the next "${formatRestartCommand(subnet)}".`);
 };

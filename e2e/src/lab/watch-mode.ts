@@ -18,7 +18,7 @@ import { executable, repoRoot } from '../harness/paths';
 import { sendSignal } from '../harness/processes';
 import type { Replica } from '../harness/replica';
 import { hasQemu } from '../harness/vm-processes';
-import { labCommandDir, writeLabCommand } from './lab-command';
+import { labCommandDir, writeLabCommands } from './lab-command';
 import { checkOverlaySupport, enableLabNodes, powerOffVms, prepareNetworks } from './lab-vms';
 import { findPortsInUse } from './port-holder';
 import { createProgress, type Progress } from './progress';
@@ -99,7 +99,7 @@ const runReplica = async (cluster: Cluster, { progress, signal, dashboardUrl }: 
     replica.start();
     await replica.waitReady();
     await createAdministrator(replica);
-    writeLabCommand(cluster);
+    writeLabCommands(cluster);
     progress.print(`
 Dashboard   ${dashboardUrl} (user ${ADMINISTRATOR}, password ${readPassword(replica)})
 CLI         ${path.relative(repoRoot(), labCommandDir(cluster))}/quorate

@@ -9,6 +9,7 @@ import type { Cluster } from '../harness/cluster';
 import { expectSuccess } from '../harness/run-command';
 import { waitFor } from '../harness/wait-for';
 import { buildLinux, enableNodes, provisionVmResources, SHARED_POOL } from '../lab/lab-vms';
+import { createProgress } from '../lab/progress';
 
 const COMMAND_TIMEOUT_MS = 180_000;
 
@@ -40,7 +41,7 @@ export const startDemoCluster = async (cluster: Cluster, log: (line: string) => 
   enableNodes(cluster, 'tcg');
   await cluster.bootstrap();
   const { signal } = new AbortController();
-  await provisionVmResources(cluster, buildLinux(signal), signal);
+  await provisionVmResources({ cluster, progress: createProgress(log, { color: false }) }, buildLinux(signal));
 
   log('Creating VMs');
   await createVms(quorate);
