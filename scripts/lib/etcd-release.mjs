@@ -27,18 +27,24 @@ const defaultReleasesUrl = 'https://github.com/etcd-io/etcd/releases/download';
 /**
  * Returns the pinned etcd from an earlier run, or downloads it, or builds it with Go.
  *
- * @param {{ log: (line: string) => void }} options
+ * @param {{ log: (line: string) => void, provideGo?: (options: { log: Function }) => Promise<void> }} options
+ *   `provideGo` is called before a build. Without it, Go must already be present.
  * @returns {Promise<{ bin: string, version: string }>}
  * @throws {SetupProblem} with the reason that each source failed
  */
-export async function ensurePinnedEtcd({ log }) {
+export async function ensurePinnedEtcd({ log, provideGo }) {
   const { version } = pinnedEtcd;
   const bin = join(etcdVersionsDir, version);
   const cached = await inspectEtcd(bin, version);
   if (cached.found !== undefined) return cached.found;
+  const build = async () => {
+    await provideGo?.({ log });
+    log('the build takes a few minutes, and later runs reuse the result');
+    await buildEtcd(version, bin);
+  };
   const sources = [
     { action: `downloading etcd ${version}`, obtain: () => downloadEtcd({ bin }) },
-    { action: `building etcd ${version} with Go`, obtain: () => buildEtcd(version, bin) },
+    { action: `building etcd ${version} with Go`, obtain: build },
   ];
   const failures = [];
   for (const { action, obtain } of sources) {

@@ -1,11 +1,12 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { childEnv } from '../../e2e/src/harness/paths';
 import { testPath } from '../../packages/etcd/src/testing/etcd-binary';
-import { chooseEtcd } from './etcd.mjs';
+import { chooseEtcd, ensureLabEtcd } from './etcd.mjs';
 import { etcdBin } from './paths.mjs';
+import { SetupProblem } from './problem.mjs';
 
 let directory;
 beforeAll(() => {
@@ -52,5 +53,28 @@ describe('chooseEtcd', () => {
 
   it('puts the chosen etcd first on the PATH of tests, the lab and benchmarks', () => {
     for (const searchPath of [testPath(), childEnv().PATH]) expect(searchPath.split(delimiter)[0]).toBe(etcdBin);
+  });
+});
+
+describe('ensureLabEtcd', () => {
+  it.each([
+    [undefined, 1],
+    ['3.5.30', 1],
+    ['3.6.1', 0],
+  ])('with etcd %s present, obtains the shipped release %i times', async (version, times) => {
+    const pinned = vi.fn();
+    const choose = async () => ({ found: version && { version } });
+    await ensureLabEtcd({ log: vi.fn(), choose, pinned, ensure: vi.fn() });
+    expect(pinned).toHaveBeenCalledTimes(times);
+  });
+
+  it('continues with etcd 3.5 and reports that, if the shipped release is not available', async () => {
+    const log = vi.fn();
+    const found = { version: '3.5.30' };
+    const pinned = () => Promise.reject(new SetupProblem('offline'));
+    expect(await ensureLabEtcd({ log, choose: async () => ({ found }), pinned, ensure: async () => found })).toBe(
+      found,
+    );
+    expect(log).toHaveBeenCalledWith(expect.stringContaining('continuing with etcd 3.5.30'));
   });
 });

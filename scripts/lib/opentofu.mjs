@@ -1,4 +1,4 @@
-// Provides Go and OpenTofu for the tests of the provider. Neither needs root, and only the drills use them.
+// Provides Go and OpenTofu for the tests of the provider. Go also builds etcd. Neither needs root.
 import { mkdirSync, rmSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { unpackDebianPackages } from './apt.mjs';

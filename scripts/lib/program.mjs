@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { runInTerminal } from './exec.mjs';
 import { switchToPinnedNode } from './node.mjs';
-import { root } from './paths.mjs';
+import { isInstalledPackage, root } from './paths.mjs';
 import { printProblem, setup } from './setup.mjs';
 
 /**
@@ -14,7 +14,8 @@ import { printProblem, setup } from './setup.mjs';
  * @returns {Promise<number>} The exit status.
  */
 export async function runProgram({ name, args, describe, needs }) {
-  await switchToPinnedNode();
+  // The npm package runs on the user's Node.js.
+  if (!isInstalledPackage) await switchToPinnedNode();
   let env;
   try {
     ({ env } = await setup(needs));

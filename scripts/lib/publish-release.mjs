@@ -19,9 +19,10 @@ const checksumsName = 'SHA256SUMS';
  * Copies all files of `releaseDir` to `outDir`, adds their checksums, and returns their new paths. It deletes nothing,
  * and replaces only the files of an earlier build, which the checksums of that build identify.
  *
+ * @param {{ isPartial?: boolean }} [options] A partial build keeps the checksums of the earlier build's other files.
  * @throws SetupProblem before anything is written, if another file has one of the names.
  */
-export function publishRelease(releaseDir, outDir) {
+export function publishRelease(releaseDir, outDir, { isPartial = false } = {}) {
   const names = readdirSync(releaseDir).sort();
   const conflicts = [...names, checksumsName].filter((name) => !isReplaceable(outDir, name));
   if (conflicts.length > 0)
@@ -29,8 +30,9 @@ export function publishRelease(releaseDir, outDir) {
       detail: 'Move these files, or choose another directory with --out.',
     });
   mkdirSync(outDir, { recursive: true });
+  const kept = isPartial ? listPreviousRelease(outDir) : [];
   for (const name of names) copyFileSync(join(releaseDir, name), join(outDir, name));
-  writeChecksums(outDir, names);
+  writeChecksums(outDir, [...new Set([...names, ...kept])].sort());
   return names.map((name) => join(outDir, name));
 }
 
@@ -41,10 +43,20 @@ export function writeChecksums(dir, names, listName = checksumsName) {
   return file;
 }
 
-/** Deletes the unchanged files of the previous build, so that `*.deb` does not match the packages of two versions. */
-export function removePreviousRelease(dir) {
-  for (const name of existsSync(dir) ? readdirSync(dir) : [])
-    if (name.startsWith('quorate') && isReplaceable(dir, name)) rmSync(join(dir, name));
+/**
+ * Deletes the unchanged files of the previous build, so that `*.deb` does not match the packages of two versions.
+ *
+ * @param {{ keptVersion?: string }} [options] Nothing is deleted if the previous build has this version.
+ */
+export function removePreviousRelease(dir, { keptVersion } = {}) {
+  const names = listPreviousRelease(dir);
+  if (keptVersion !== undefined && names.some((name) => name.includes(keptVersion))) return;
+  for (const name of names) rmSync(join(dir, name));
+}
+
+function listPreviousRelease(dir) {
+  const names = existsSync(dir) ? readdirSync(dir) : [];
+  return names.filter((name) => name.startsWith('quorate') && isReplaceable(dir, name));
 }
 
 function isReplaceable(dir, name) {

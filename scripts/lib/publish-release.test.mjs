@@ -27,3 +27,13 @@ it.each(['quorate', 'SHA256SUMS'])('writes nothing if the user has a file named 
   expect(() => publishRelease(createDirectory({ 'quorate.deb': '', quorate: '' }), out)).toThrow(`build: ${name}`);
   expect(readFiles(out)).toEqual({ [name]: 'mine' });
 });
+
+it('keeps the other files of the same version, with their checksums, after a partial build', () => {
+  const out = createDirectory({});
+  publishRelease(createDirectory({ 'quorate_1.0.deb': 'first', 'quorate-1.0.tgz': 'first' }), out);
+  removePreviousRelease(out, { keptVersion: '1.0' });
+  publishRelease(createDirectory({ 'quorate-1.0.tgz': 'second' }), out, { isPartial: true });
+  expect(readFiles(out)).toMatchObject({ 'quorate_1.0.deb': 'first', 'quorate-1.0.tgz': 'second' });
+  removePreviousRelease(out, { keptVersion: '1.1' });
+  expect(readdirSync(out)).toEqual(['SHA256SUMS']);
+});

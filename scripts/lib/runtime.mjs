@@ -1,14 +1,11 @@
 // Chooses the Node.js and the etcd that the package quorate-runtime and the container image contain.
 import { join } from 'node:path';
-import { ensureEtcd, findEtcdOnPath } from './etcd.mjs';
+import { ensureEtcd, findEtcdOnPath, wantedEtcd } from './etcd.mjs';
 import { etcdPrograms, isOlder } from './etcd-programs.mjs';
 import { ensurePinnedEtcd, pinnedEtcd } from './etcd-release.mjs';
 import { pinnedNode } from './node-release.mjs';
 import { SetupProblem } from './problem.mjs';
 import { whyNotSelfContained } from './self-contained.mjs';
-
-/** Standbys need etcd 3.6, because etcd 3.5 allows only one learner. */
-const wantedEtcd = '3.6.0';
 
 /**
  * Verifies that a Node.js executable can be packaged.

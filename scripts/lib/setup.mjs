@@ -6,7 +6,7 @@ import { ensureCeph } from './ceph.mjs';
 import { ensureChromium } from './chromium.mjs';
 import { ensureDebianGuest, ensureDebianWorkloadsGuest } from './debian-guest.mjs';
 import { ensureDebianKernel } from './debian-kernel.mjs';
-import { ensureEtcd } from './etcd.mjs';
+import { ensureEtcd, ensureLabEtcd } from './etcd.mjs';
 import { ensurePinnedEtcd } from './etcd-release.mjs';
 import { ensureEtcdVersions } from './etcd-versions.mjs';
 import { ensureGuestfsAppliance } from './guestfs-appliance.mjs';
@@ -15,6 +15,7 @@ import { withSetupLock } from './lock.mjs';
 import { ensureNodeModules } from './node-modules.mjs';
 import { ensureGo, ensureOpenTofu } from './opentofu.mjs';
 import { canInstallPackages, provideTool } from './optional-tools.mjs';
+import { isInstalledPackage } from './paths.mjs';
 import { SetupProblem } from './problem.mjs';
 import {
   ensureActionlint,
@@ -95,7 +96,7 @@ const tools = [
  *
  * @param {Record<string, boolean>} [needs] The `need` keys of `tools`, and these: `etcd`, `build` and `dashboard` (the
  *   build includes the dashboard), which default to true, and `shippedEtcd`, which downloads or builds the etcd release
- *   that the packages contain. `qemu` implies `network` and `restic`.
+ *   that the packages contain. `labEtcd` does that only if no etcd 3.6 is installed. `qemu` implies `network` and `restic`.
  * @param {{ require?: 'none' | 'installable' | 'all' }} [options] Which tools fail the setup when they are needed and
  *   missing. `installable` means Chromium and QEMU, and only if setup could have installed them.
  * @returns {Promise<{ env: NodeJS.ProcessEnv, skipReasons: string[] }>} `env` is for child processes, with CHROME_PATH
@@ -108,7 +109,13 @@ export async function setup({ etcd = true, build = true, dashboard = true, ...ne
   const log = (line) => process.stdout.write(`setup   ${line}\n`);
   const provideEtcd = async () => {
     if (needs.shippedEtcd) await ensurePinnedEtcd({ log });
+    if (needs.labEtcd) return ensureLabEtcd({ log });
     return etcd ? ensureEtcd({ log }) : undefined;
+  };
+  const provideBuild = async () => {
+    if (isInstalledPackage) return;
+    await ensureNodeModules({ log });
+    if (build) await ensureBuilt({ log, except: dashboard ? undefined : '@quorate/web' });
   };
   return withSetupLock({
     log,
@@ -124,9 +131,7 @@ export async function setup({ etcd = true, build = true, dashboard = true, ...ne
         (needs.etcdVersions ? Promise.allSettled([etcdStep]) : Promise.resolve()).then(() =>
           provideTools({ network: needs.qemu, restic: needs.qemu, ...needs }, { require, log }),
         ),
-        ensureNodeModules({ log }).then(() =>
-          build ? ensureBuilt({ log, except: dashboard ? undefined : '@quorate/web' }) : undefined,
-        ),
+        provideBuild(),
       ]);
       const problems = outcomes.filter((outcome) => outcome.status === 'rejected').map((outcome) => outcome.reason);
       for (const problem of problems.slice(1)) printProblem(problem);

@@ -189,6 +189,7 @@ describe('a release', () => {
       daemon: ['fastify', '@aws-sdk/client-s3', ...listMappedPackages('apps/daemon/dist/lib')],
       cli: ['commander', ...listMappedPackages('apps/cli/dist')],
       client: ['@trpc/client'],
+      lab: ['zod'],
       dashboard: ['react', 'next', 'tailwindcss', '@novnc/novnc', '@fontsource-variable/inter', 'lucide-react'],
       runtime: ['Node.js', 'etcd', 'go.etcd.io/bbolt', 'Go standard library'],
     };
@@ -202,6 +203,7 @@ describe('a release', () => {
     [`dpkg-deb --fsys-tarfile quorate-runtime_*.deb | tar -xO --wildcards '*/${LICENSES}'`, 'Node.js is licensed'],
     [`tar -xOf quorate-${VERSION}.tar.gz quorate/${LICENSES}`, 'SIL OPEN FONT LICENSE'],
     [`tar -xOf quorate_*_linux_*.tar.gz quorate/runtime/${LICENSES}`, 'Node.js is licensed'],
+    [`tar -xOf quorate-${VERSION}.tgz package/${LICENSES}`, 'SIL OPEN FONT LICENSE'],
     [`tar -xOf quorate-client-*.tgz package/${LICENSES}`, 'pkg:npm/eventsource-parser@'],
     [`cat quorate-${VERSION}.licenses.txt`, 'pkg:golang/go.etcd.io/bbolt@'],
   ])('has license texts: %s', async (command, text) => {
