@@ -320,9 +320,9 @@ groups:
           summary: "The backups of a VM would be lost with its disks"
           description: 'Run "quorate status" to see the VMs. Back them up to an object store, another host or a separate shared pool.'
       - alert: QuorateVmBackupOverdue
-        expr: max(quorate_health_check_status{code="VM_BACKUP_OVERDUE"}) == 1
+        expr: max by (vm) (quorate_vm_backup_overdue) == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "A scheduled VM backup is overdue"
-          description: 'Run "quorate job list --kind vm.backup" to see whether the backup jobs fail or wait.'
+          summary: "VM {{ $labels.vm }} is overdue for a scheduled backup"
+          description: 'Run "quorate job list --kind vm.backup" to see whether the backup jobs fail or wait. To back up the VM now, run "quorate backup create {{ $labels.vm }}".'

@@ -11,7 +11,7 @@ const MAX_HAND_WRITTEN_WORDS = 90_000;
 const GENERATED_PAGES = [
   'docs/concepts/failure-scenarios.md',
   'docs/troubleshooting/README.md',
-  ...['access', 'api', 'cli', 'config', 'errors', 'exit-reasons', 'opentofu'].map(
+  ...['access', 'api', 'cli', 'config', 'errors', 'exit-reasons', 'metrics', 'opentofu', 'quorated'].map(
     (name) => `docs/reference/${name}.md`,
   ),
 ];

@@ -14,6 +14,7 @@ import { vmKind } from '@quorate/core/api/vms';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { VmRecord } from '../modules/resources/definitions/vm';
+import type { ApiServices } from '../platform/rpc/services';
 import { keys, keysForResource, keysForStatus } from '../platform/store/keys';
 import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica, runEtcdctl } from './testing/local-replica';
@@ -24,6 +25,7 @@ const SLOW_TEST = { tags: ['extended'], timeout: 150_000 };
 const LONG_AGO = '2020-01-01T00:00:00.000Z';
 
 let replica: LocalReplica;
+let services: ApiServices;
 const { expectJobSucceeds, mutate, waitForReadyNodes } = createApiHelpers(() => replica);
 const alerts: unknown[] = [];
 const webhook = createServer((request, response) => {
@@ -68,10 +70,17 @@ const putState = (name: string, state: string) => {
 beforeAll(async () => {
   await once(webhook.listen(0, '127.0.0.1'), 'listening');
   replica = await createLocalReplica('127.0.241.1', 'r0');
-  await replica.serve({
-    node: { enabled: true, accel: 'tcg', allow_shared_user: true, watchdog_device: '/dev/watchdog999' },
-    workers: { http_allow_local: true },
-  });
+  await replica.serve(
+    {
+      node: { enabled: true, accel: 'tcg', allow_shared_user: true, watchdog_device: '/dev/watchdog999' },
+      workers: { http_allow_local: true },
+    },
+    {
+      onServices: (started) => {
+        services = started;
+      },
+    },
+  );
   await waitForReadyNodes(1);
 }, 100_000);
 afterAll(async () => {
@@ -164,6 +173,8 @@ it('reports a failed backup job, and a schedule that has created no backup', SLO
   await expect
     .poll(() => findCheck('VM_BACKUP_OVERDUE'), POLL_OPTIONS)
     .toMatchObject({ title: 'VM mail is overdue for a scheduled backup.' });
+  const { text } = await services.metrics.exposition();
+  expect(text.match(/^quorate_vm_backup_overdue.*/gm)).toEqual(['quorate_vm_backup_overdue{vm="mail"} 1']);
 });
 
 it('reports a pool whose directory is missing, until the pool is deleted', SLOW_TEST, async () => {

@@ -30,5 +30,9 @@ export const startMonitoringModule = (
     listPools: pools.known,
     listPoolUsage: health.listPoolUsage,
   });
-  return { publishProblems: health.publish, metricsText: history.metricsText, services: { history: history.api } };
+  return {
+    publishProblems: health.publish,
+    metricsText: async () => (await history.metricsText()) + (await health.metricsText()),
+    services: { history: history.api },
+  };
 };

@@ -2,7 +2,8 @@
 
 import type { NetworkFacts } from '@quorate/core/health/checks/networks';
 import type { NetworkConfig, VmSpec } from '@quorate/core/vms/vm';
-import { Gauge, Registry } from 'prom-client';
+import { Registry } from 'prom-client';
+import { createGauge } from '../../platform/metrics/registry';
 import { findProxyConflicts, type Vnis } from './assignments';
 import { findHiddenRoute, listHostRoutes } from './plan-network';
 import { formatEndpoint, listServiceFailures, type ReportingNode } from './topology';
@@ -95,23 +96,10 @@ export const createLastingProblemFilter = () => {
 /** Returns the metrics in the Prometheus text format. The number of series grows with the nodes, not with their pairs. */
 export const renderNetworkMetrics = (nodes: readonly ReportingNode[]): Promise<string> => {
   const registry = new Registry();
-  const createGauge = (name: string, help: string, ...labels: string[]) =>
-    new Gauge({ name, help, labelNames: ['node', ...labels], registers: [registry] });
-  const mode = createGauge(
-    'quorate_network_mode',
-    'Networking mode of the host. The value is 1 for that mode.',
-    'mode',
-  );
-  const failures = createGauge('quorate_network_failures', "Number of current failures of the host's network service.");
-  const peers = createGauge(
-    'quorate_network_peers',
-    "Number of other hosts, by the result of the host's latest probe.",
-    'result',
-  );
-  const restarts = createGauge(
-    'quorate_network_vms_needing_restart',
-    'Number of VMs that must restart to join their overlay networks.',
-  );
+  const mode = createGauge(registry, 'quorate_network_mode');
+  const failures = createGauge(registry, 'quorate_network_failures');
+  const peers = createGauge(registry, 'quorate_network_peers');
+  const restarts = createGauge(registry, 'quorate_network_vms_needing_restart');
   for (const entry of nodes) {
     const { name: node, report } = entry;
     if (report === undefined) continue;

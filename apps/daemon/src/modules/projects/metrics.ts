@@ -2,7 +2,8 @@
 import type { Project } from '@quorate/core/api/projects';
 import { toQuotaLimits } from '@quorate/core/projects/project';
 import { QUOTA_FIELDS } from '@quorate/core/projects/project-limits';
-import { Gauge, Registry } from 'prom-client';
+import { Registry } from 'prom-client';
+import { createGauge } from '../../platform/metrics/registry';
 import type { ProjectsService } from './service';
 
 const TIMEOUT_MS = 2_000;
@@ -10,10 +11,8 @@ const RESOURCE_LABELS = { vms: 'vms', cpus: 'cpus', memoryBytes: 'memory_bytes',
 
 const render = (projects: readonly Project[]): Promise<string> => {
   const registry = new Registry();
-  const createGauge = (name: string, help: string) =>
-    new Gauge({ name, help, labelNames: ['project', 'resource'], registers: [registry] });
-  const usage = createGauge('quorate_project_quota_used', "Amount that counts toward the project's quota.");
-  const limits = createGauge('quorate_project_quota_limit', "The project's quota. Absent if it is unlimited.");
+  const usage = createGauge(registry, 'quorate_project_quota_used');
+  const limits = createGauge(registry, 'quorate_project_quota_limit');
   for (const {
     metadata: { name },
     spec,
@@ -24,16 +23,8 @@ const render = (projects: readonly Project[]): Promise<string> => {
       const limit = toQuotaLimits(spec.quota)[field];
       if (limit !== null) limits.labels(name, RESOURCE_LABELS[field]).set(limit);
     }
-  const createBudgetGauge = (name: string, help: string) =>
-    new Gauge({ name, help, labelNames: ['project', 'budget'], registers: [registry] });
-  const budgetUsage = createBudgetGauge(
-    'quorate_project_budget_used',
-    "Amount that counts toward the project's budget.",
-  );
-  const budgetLimits = createBudgetGauge(
-    'quorate_project_budget_limit',
-    "The project's budget. Absent if it is unlimited.",
-  );
+  const budgetUsage = createGauge(registry, 'quorate_project_budget_used');
+  const budgetLimits = createGauge(registry, 'quorate_project_budget_limit');
   for (const { metadata, status } of projects)
     for (const [budget, { used, limit }] of Object.entries(status.budgets)) {
       if (used !== null) budgetUsage.labels(metadata.name, budget).set(used);

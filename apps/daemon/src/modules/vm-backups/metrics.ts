@@ -1,5 +1,6 @@
 /** Exports metrics about VM backups and their repositories in the Prometheus text format. */
-import { Gauge, Registry } from 'prom-client';
+import { Registry } from 'prom-client';
+import { createGauge } from '../../platform/metrics/registry';
 import { readLatestBackups } from '../resources/definitions/vm-backup-index';
 import type { BackupsDeps } from './deps';
 import { getScrubState } from './scrub-plan';
@@ -13,38 +14,12 @@ const render = async ({ clock, index, repositories, vms }: BackupsDeps, signal: 
     vms.read(signal),
   ]);
   const registry = new Registry();
-  const createGauge = (name: string, label: string, help: string) =>
-    new Gauge({ name, help, labelNames: [label], registers: [registry] });
-  const latest = createGauge(
-    'quorate_vm_backup_latest_timestamp_seconds',
-    'vm',
-    "Unix time of the VM's latest usable backup, or 0 if the VM has none.",
-  );
-  const size = createGauge(
-    'quorate_vm_backup_repository_bytes',
-    'repository',
-    'Approximate size of the backup repository, in bytes.',
-  );
-  const intact = createGauge(
-    'quorate_vm_backup_repository_intact',
-    'repository',
-    'Whether the last check of the backup repository passed (1) or failed (0).',
-  );
-  const corrupt = createGauge(
-    'quorate_vm_backup_repository_corrupt_backups',
-    'repository',
-    'Number of corrupt backups in the backup repository.',
-  );
-  const checked = createGauge(
-    'quorate_vm_backup_repository_checked_timestamp_seconds',
-    'repository',
-    'Unix time of the last daily check of the backup repository, or of its creation.',
-  );
-  const deleted = createGauge(
-    'quorate_vm_backup_repository_deleted_backups',
-    'repository',
-    'Number of deleted backups in the backup repository that can be undeleted.',
-  );
+  const latest = createGauge(registry, 'quorate_vm_backup_latest_timestamp_seconds');
+  const size = createGauge(registry, 'quorate_vm_backup_repository_bytes');
+  const intact = createGauge(registry, 'quorate_vm_backup_repository_intact');
+  const corrupt = createGauge(registry, 'quorate_vm_backup_repository_corrupt_backups');
+  const checked = createGauge(registry, 'quorate_vm_backup_repository_checked_timestamp_seconds');
+  const deleted = createGauge(registry, 'quorate_vm_backup_repository_deleted_backups');
   for (const { value } of records) for (const gauge of [corrupt, deleted]) gauge.labels(value.id).set(0);
   for (const { repository, phase, isCorrupt } of await index.list(signal)) {
     if (phase === 'kept' && isCorrupt) corrupt.labels(repository).inc();

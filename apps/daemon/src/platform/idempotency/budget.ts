@@ -7,7 +7,8 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
 import type { EtcdClient, KeyValue, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
-import { Gauge, Registry } from 'prom-client';
+import { Registry } from 'prom-client';
+import { createGauge } from '../metrics/registry';
 import { keys } from '../store/keys';
 import { GENERATED_MARK, toJobRecordRange, toKeyName } from './retention';
 import { isChargedResponse } from './store';
@@ -146,13 +147,8 @@ const budgetFullError = (kind: KeyKind, limitBytes: number): AppError =>
 
 const renderMetrics = (used: BytesByKind | null, getLimitBytes: (kind: KeyKind) => number): Promise<string> => {
   const registry = new Registry();
-  const createGauge = (name: string, help: string) =>
-    new Gauge({ name, help, labelNames: ['kind'], registers: [registry] });
-  const usedGauge = createGauge('quorate_idempotency_bytes', 'Estimated size of idempotency records, by kind of key.');
-  const limitGauge = createGauge(
-    'quorate_idempotency_limit_bytes',
-    'Size of idempotency records at which new job and key-value requests are rejected, by kind of key.',
-  );
+  const usedGauge = createGauge(registry, 'quorate_idempotency_bytes');
+  const limitGauge = createGauge(registry, 'quorate_idempotency_limit_bytes');
   for (const kind of KINDS) {
     if (used !== null) usedGauge.set({ kind }, used[kind]);
     limitGauge.set({ kind }, getLimitBytes(kind));

@@ -1,6 +1,8 @@
 // Exposes the state of cluster backups as Prometheus metrics.
 
-import { Counter, Gauge, type Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
+import type { CounterName, GaugeName } from '../../../platform/metrics/catalog';
+import { createCounter, registerReading } from '../../../platform/metrics/registry';
 
 /** The backup statistics of this replica. A null value is unknown. */
 export type BackupStats = {
@@ -18,80 +20,29 @@ export type BackupStats = {
 
 /** Registers the `quorate_backup_*` metrics. They call `read` on each scrape. */
 export const registerBackupGauges = (registry: Registry, read: () => BackupStats): void => {
-  const gauges: readonly [name: string, help: string, read: (stats: BackupStats) => number | null][] = [
+  const gauges: readonly [name: GaugeName, read: (stats: BackupStats) => number | null][] = [
+    ['quorate_backup_last_success_timestamp_seconds', (stats) => toSeconds(stats.lastSuccessAtMs)],
+    ['quorate_backup_last_size_bytes', (stats) => stats.lastSizeBytes],
+    ['quorate_backup_last_duration_seconds', (stats) => toSeconds(stats.lastDurationMs)],
+    ['quorate_backup_newest_verified_age_seconds', (stats) => toSeconds(stats.newestVerifiedAgeMs)],
+    ['quorate_backup_newest_off_host_age_seconds', (stats) => toSeconds(stats.newestOffHostAgeMs)],
+    ['quorate_backup_target_age_seconds', (stats) => toSeconds(stats.targetAgeMs)],
     [
-      'last_success_timestamp_seconds',
-      'Time when this replica last created a cluster backup or confirmed that the latest one is current.',
-      (stats) => toSeconds(stats.lastSuccessAtMs),
-    ],
-    [
-      'last_size_bytes',
-      'Size of the last cluster backup created by this replica since it started.',
-      (stats) => stats.lastSizeBytes,
-    ],
-    [
-      'last_duration_seconds',
-      'Duration of the last cluster backup created by this replica.',
-      (stats) => toSeconds(stats.lastDurationMs),
-    ],
-    [
-      'newest_verified_age_seconds',
-      'Age of the latest verified cluster backup.',
-      (stats) => toSeconds(stats.newestVerifiedAgeMs),
-    ],
-    [
-      'newest_off_host_age_seconds',
-      'Age of the latest cluster backup that is verified on at least two replicas or stored in the object store.',
-      (stats) => toSeconds(stats.newestOffHostAgeMs),
-    ],
-    [
-      'target_age_seconds',
-      'Configured maximum age of the latest verified cluster backup (workers.backup.target_age).',
-      (stats) => toSeconds(stats.targetAgeMs),
-    ],
-    [
-      'recovery_kit_current',
-      'Whether the latest recovery kit matches the current CA and cluster key. 0 if the kit is outdated or missing.',
+      'quorate_backup_recovery_kit_current',
       (stats) => (stats.isKitCurrent === null ? null : Number(stats.isKitCurrent)),
     ],
   ];
-  for (const [name, help, getValue] of gauges) {
-    const gauge: Gauge = new Gauge({
-      name: `quorate_backup_${name}`,
-      help,
-      registers: [registry],
-      collect: () => {
-        const value = getValue(read());
-        // An unknown value is omitted instead of being reported as zero.
-        if (value === null) gauge.remove();
-        else gauge.set(value);
-      },
-    });
-  }
-  const counters: readonly [name: string, help: string, read: (stats: BackupStats) => number][] = [
-    ['failures', 'Total number of failed cluster backups on this replica.', (stats) => stats.failures],
-    [
-      'off_site_failures',
-      'Total number of failed attempts by this replica to copy cluster backups to the object store.',
-      (stats) => stats.offSiteFailures,
-    ],
-    [
-      'ping_failures',
-      'Total number of failed requests from this replica to workers.backup.ping_url.',
-      (stats) => stats.pingFailures,
-    ],
+  for (const [name, getValue] of gauges) registerReading(registry, name, () => getValue(read()));
+  const counters: readonly [name: CounterName, read: (stats: BackupStats) => number][] = [
+    ['quorate_backup_failures_total', (stats) => stats.failures],
+    ['quorate_backup_off_site_failures_total', (stats) => stats.offSiteFailures],
+    ['quorate_backup_ping_failures_total', (stats) => stats.pingFailures],
   ];
-  for (const [name, help, getCount] of counters) {
-    const counter: Counter = new Counter({
-      name: `quorate_backup_${name}_total`,
-      help,
-      registers: [registry],
-      collect: () => {
-        counter.reset();
-        counter.inc(getCount(read()));
-      },
+  for (const [name, getCount] of counters)
+    createCounter(registry, name, (counter) => {
+      counter.reset();
+      counter.inc(getCount(read()));
     });
-  }
 };
 
 const toSeconds = (ms: number | null): number | null => (ms === null ? null : ms / 1_000);

@@ -144,22 +144,6 @@ it("reports write window and job metrics, with the specification's names in the 
     expect(text).toMatch(new RegExp(`^# HELP quorate_write_\\w+ .*\\(${name}\\)`, 'm'));
 });
 
-// The monitoring module tests the metrics of VMs, hosts and pools in history/grafana.test.ts.
-it('exposes every metric that the alert rules and the dashboard in deploy/monitoring use', async () => {
-  const text = await createExposition(() => clusterStatus(), deps).text();
-  const exposed = new Set([...text.matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name));
-  for (const file of ['alerts.yml', 'grafana-dashboard.json']) {
-    const referenced =
-      readFileSync(new URL(`../../../../../../deploy/monitoring/${file}`, import.meta.url), 'utf8').match(
-        /\bquorate_(?!vm_|host_|pool_)\w+/g,
-      ) ?? [];
-    expect(referenced.length).toBeGreaterThan(5);
-    expect(referenced.map((name) => name.replace(/_(bucket|count)$/, '')).filter((name) => !exposed.has(name))).toEqual(
-      [],
-    );
-  }
-});
-
 it('exposes every health check code that the alert rules use', async () => {
   const text = await createExposition(() => clusterStatus(), deps).text();
   const rules = readFileSync(new URL('../../../../../../deploy/monitoring/alerts.yml', import.meta.url), 'utf8');

@@ -6,7 +6,15 @@ import { getDatabaseBudgets, getReservedBytes } from '@quorate/core/health/datab
 import { SeveritySchema } from '@quorate/core/health/health-check';
 import type { Clock } from '@quorate/kit/clock';
 import { lazy } from '@quorate/kit/lazy';
-import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
+import { Registry } from 'prom-client';
+import type { GaugeName } from '../../../platform/metrics/catalog';
+import {
+  createCounter,
+  createGauge,
+  createHistogram,
+  registerProcessMetrics,
+  registerReading,
+} from '../../../platform/metrics/registry';
 import { type BackupStats, registerBackupGauges } from './backup-gauges';
 import { createJobMetrics, type JobMetrics } from './job-metrics';
 import { type QueueJobCounts, registerQueueGauges } from './queue-gauges';
@@ -46,76 +54,23 @@ export const createExposition = (status: () => ClusterStatus, deps: ExpositionDe
   const registry = new Registry();
   // The process metrics start with the first scrape, because measuring event loop lag wakes the process 100 times per
   // second.
-  const startProcessMetrics = lazy(() => collectDefaultMetrics({ register: registry }));
-  const writes = new Histogram({
-    name: 'quorate_write_duration_seconds',
-    help: 'Latency of etcd transactions committed by this replica.',
-    buckets: WRITE_BUCKETS,
-    registers: [registry],
-  });
-  const gauges: readonly [name: string, help: string, read: (status: ClusterStatus) => number | null][] = [
-    [
-      'quorate_has_quorum',
-      "Whether the cluster has quorum, according to this replica's etcd member (1 or 0).",
-      ({ quorum }) => Number(quorum.hasQuorum),
-    ],
-    [
-      'quorate_is_leader',
-      'Whether this replica is the etcd leader (1 or 0).',
-      ({ leaderId, servedBy }) => Number(leaderId === servedBy.memberId),
-    ],
-    ['quorate_voters', 'Number of voting members in the cluster.', ({ quorum }) => quorum.voters],
-    ['quorate_voters_reachable', 'Number of reachable voting members.', ({ quorum }) => quorum.reachable],
-    [
-      'quorate_members_slow',
-      'Number of voters and standbys that are up but respond slowly.',
-      ({ members }) => members.filter(({ phase }) => phase === 'slow').length,
-    ],
-    [
-      'quorate_failure_tolerance',
-      'Number of additional voter failures that the cluster can tolerate without losing quorum.',
-      ({ quorum }) => quorum.toleranceNow,
-    ],
-    ['quorate_joins', 'Number of replica joins in progress.', ({ joins }) => joins.length],
-    [
-      'quorate_links_down',
-      'Number of Raft links between members that are down in one or both directions.',
-      ({ links }) => links.filter(({ state }) => state === 'cut' || state === 'one-way').length,
-    ],
-    [
-      'quorate_database_size_bytes',
-      'Size of the etcd database on this replica.',
-      ({ members }) => members.find(({ isSelf }) => isSelf)?.dbSizeBytes ?? null,
-    ],
-    [
-      'quorate_lag_entries',
-      'Number of Raft log entries by which this replica lags behind the leader.',
-      ({ members }) => members.find(({ isSelf }) => isSelf)?.lagEntries ?? null,
-    ],
-    [
-      'quorate_database_full_in_seconds',
-      'Estimated time until the etcd database reaches its quota, based on the last 24 hours. Absent if the database is not growing.',
-      () => toSeconds(deps.fullInMs()),
-    ],
-    [
-      'quorate_database_full',
-      'Whether an etcd NOSPACE alarm is blocking writes (1 or 0).',
-      ({ healthChecks }) => Number(healthChecks.some(({ code }) => code === 'ALARM_NOSPACE')),
-    ],
+  const startProcessMetrics = lazy(() => registerProcessMetrics(registry));
+  const writes = createHistogram(registry, 'quorate_write_duration_seconds', WRITE_BUCKETS);
+  const gauges: readonly [name: GaugeName, read: (status: ClusterStatus) => number | null][] = [
+    ['quorate_has_quorum', ({ quorum }) => Number(quorum.hasQuorum)],
+    ['quorate_is_leader', ({ leaderId, servedBy }) => Number(leaderId === servedBy.memberId)],
+    ['quorate_voters', ({ quorum }) => quorum.voters],
+    ['quorate_voters_reachable', ({ quorum }) => quorum.reachable],
+    ['quorate_members_slow', ({ members }) => members.filter(({ phase }) => phase === 'slow').length],
+    ['quorate_failure_tolerance', ({ quorum }) => quorum.toleranceNow],
+    ['quorate_joins', ({ joins }) => joins.length],
+    ['quorate_links_down', ({ links }) => links.filter(({ state }) => state === 'cut' || state === 'one-way').length],
+    ['quorate_database_size_bytes', ({ members }) => members.find(({ isSelf }) => isSelf)?.dbSizeBytes ?? null],
+    ['quorate_lag_entries', ({ members }) => members.find(({ isSelf }) => isSelf)?.lagEntries ?? null],
+    ['quorate_database_full_in_seconds', () => toSeconds(deps.fullInMs())],
+    ['quorate_database_full', ({ healthChecks }) => Number(healthChecks.some(({ code }) => code === 'ALARM_NOSPACE'))],
   ];
-  for (const [name, help, read] of gauges) {
-    const gauge: Gauge = new Gauge({
-      name,
-      help,
-      registers: [registry],
-      collect: () => {
-        const value = read(status());
-        // An unknown value is omitted instead of being reported as zero.
-        if (value === null) gauge.remove();
-        else gauge.set(value);
-      },
-    });
-  }
+  for (const [name, read] of gauges) registerReading(registry, name, () => read(status()));
   registerHealthGauges(registry, status);
   registerSpaceGauges(registry, deps.space);
   registerBackupGauges(registry, deps.backups);
@@ -133,51 +88,23 @@ export const createExposition = (status: () => ClusterStatus, deps: ExpositionDe
 };
 
 const registerSpaceGauges = (registry: Registry, { quotaBytes, inUseBytes }: ExpositionDeps['space']): void => {
-  const registers = [registry];
-  const inUse: Gauge = new Gauge({
-    name: 'quorate_database_in_use_bytes',
-    help: 'Size of the data and the old revisions in the etcd database on this replica, without free pages.',
-    registers,
-    collect: () => {
-      const bytes = inUseBytes();
-      if (bytes === null) inUse.remove();
-      else inUse.set(Number(bytes));
-    },
+  registerReading(registry, 'quorate_database_in_use_bytes', () => {
+    const bytes = inUseBytes();
+    return bytes === null ? null : Number(bytes);
   });
-  new Gauge({
-    name: 'quorate_database_user_limit_bytes',
-    help: "Space in use at which the etcd database rejects users' jobs and keys.",
-    registers,
-  }).set(quotaBytes - getReservedBytes(quotaBytes));
-  const budgets = new Gauge({
-    name: 'quorate_database_budget_bytes',
-    help: 'Space that each kind of data may use in the etcd database.',
-    labelNames: ['budget'],
-    registers,
-  });
+  createGauge(registry, 'quorate_database_user_limit_bytes').set(quotaBytes - getReservedBytes(quotaBytes));
+  const budgets = createGauge(registry, 'quorate_database_budget_bytes');
   for (const [budget, bytes] of Object.entries(getDatabaseBudgets(quotaBytes))) budgets.set({ budget }, bytes);
 };
 
 const registerHealthGauges = (registry: Registry, status: () => ClusterStatus): void => {
-  const failingChecks: Gauge<'severity'> = new Gauge({
-    name: 'quorate_health_checks_failing',
-    help: 'Number of failing health checks, by severity.',
-    labelNames: ['severity'],
-    registers: [registry],
-    collect: () => {
-      for (const severity of SeveritySchema.options)
-        failingChecks.set({ severity }, status().healthChecks.filter((check) => check.severity === severity).length);
-    },
+  createGauge(registry, 'quorate_health_checks_failing', (gauge) => {
+    for (const severity of SeveritySchema.options)
+      gauge.set({ severity }, status().healthChecks.filter((check) => check.severity === severity).length);
   });
-  const checksByCode: Gauge<'code'> = new Gauge({
-    name: 'quorate_health_check_status',
-    help: 'Whether the health check with this code is failing (1) or passing (0).',
-    labelNames: ['code'],
-    registers: [registry],
-    collect: () => {
-      const failing = new Set(status().healthChecks.map(({ code }) => code));
-      for (const code of HEALTH_CHECK_CODES) checksByCode.set({ code }, Number(failing.has(code)));
-    },
+  createGauge(registry, 'quorate_health_check_status', (gauge) => {
+    const failing = new Set(status().healthChecks.map(({ code }) => code));
+    for (const code of HEALTH_CHECK_CODES) gauge.set({ code }, Number(failing.has(code)));
   });
 };
 
@@ -191,33 +118,11 @@ type WindowMetrics = {
 };
 type WriteWindow = { readonly waiting: () => number; readonly size: () => number };
 
-/**
- * Registers the metrics of the write window, which limits pending write requests. The help texts contain the names that
- * the specification uses for them.
- */
+/** Registers the metrics of the write window, which limits pending write requests. */
 const createWindowMetrics = (registry: Registry, window: () => WriteWindow): WindowMetrics => {
-  const registers = [registry];
-  const work = new Histogram({
-    name: 'quorate_write_work_seconds',
-    help: 'Duration of rate-limited write requests (work_timer).',
-    buckets: WORK_BUCKETS,
-    registers,
-  });
-  const rejected = new Counter({
-    name: 'quorate_write_refused_total',
-    help: 'Total number of write requests rejected with TOO_MANY_UPDATES.',
-    registers,
-  });
-  const gauge = (name: string, help: string, read: () => number): void => {
-    const metric: Gauge = new Gauge({ name, help, registers, collect: () => metric.set(read()) });
-  };
-  gauge(
-    'quorate_write_queue_size',
-    'Number of pending write requests on this replica, excluding those from administrators (queue_size).',
-    () => window().waiting(),
-  );
-  gauge('quorate_write_window_size', 'Current limit on pending write requests on this replica (window_size).', () =>
-    window().size(),
-  );
+  const work = createHistogram(registry, 'quorate_write_work_seconds', WORK_BUCKETS);
+  const rejected = createCounter(registry, 'quorate_write_refused_total');
+  registerReading(registry, 'quorate_write_queue_size', () => window().waiting());
+  registerReading(registry, 'quorate_write_window_size', () => window().size());
   return { onFinished: (tookMs) => work.observe(tookMs / 1_000), onRejected: () => rejected.inc() };
 };

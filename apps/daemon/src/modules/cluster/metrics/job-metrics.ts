@@ -1,7 +1,8 @@
 // Records the job queue's activity on this replica as Prometheus metrics.
 
 import { FINISHED_JOB_PHASES, type FinishedJobPhase } from '@quorate/core/jobs/phase';
-import { Counter, Gauge, Histogram, type Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
+import { createCounter, createGauge, createHistogram } from '../../../platform/metrics/registry';
 
 /**
  * The bucket bounds in seconds. A job starts within milliseconds at low load, but can wait for hours behind a backlog.
@@ -19,35 +20,11 @@ export type JobMetrics = {
 
 /** Registers the job metrics and returns the callbacks through which the job queue updates them. */
 export const createJobMetrics = (registry: Registry): JobMetrics => {
-  const registers = [registry];
-  const enqueued = new Counter({
-    name: 'quorate_jobs_enqueued_total',
-    help: 'Total number of jobs that were enqueued through this replica.',
-    registers,
-  });
-  const finished = new Counter({
-    name: 'quorate_jobs_finished_total',
-    help: 'Total number of jobs that finished on this replica, by final phase.',
-    labelNames: ['phase'],
-    registers,
-  });
-  const pickup = new Histogram({
-    name: 'quorate_job_pickup_seconds',
-    help: 'Time that each ready job waited before it started on this replica.',
-    buckets: PICKUP_BUCKETS,
-    registers,
-  });
-  const duration = new Histogram({
-    name: 'quorate_job_duration_seconds',
-    help: 'Duration of the final attempt of each job that finished on this replica.',
-    buckets: DURATION_BUCKETS,
-    registers,
-  });
-  const running = new Gauge({
-    name: 'quorate_jobs_running',
-    help: 'Number of jobs currently running on this replica.',
-    registers,
-  });
+  const enqueued = createCounter(registry, 'quorate_jobs_enqueued_total');
+  const finished = createCounter(registry, 'quorate_jobs_finished_total');
+  const pickup = createHistogram(registry, 'quorate_job_pickup_seconds', PICKUP_BUCKETS);
+  const duration = createHistogram(registry, 'quorate_job_duration_seconds', DURATION_BUCKETS);
+  const running = createGauge(registry, 'quorate_jobs_running');
   for (const phase of FINISHED_JOB_PHASES) finished.inc({ phase }, 0);
 
   return {

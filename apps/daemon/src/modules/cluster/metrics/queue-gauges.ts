@@ -2,7 +2,9 @@
 
 import type { Queue } from '@quorate/core/api/jobs';
 import type { Clock } from '@quorate/kit/clock';
-import { Gauge, type Registry } from 'prom-client';
+import type { Registry } from 'prom-client';
+import type { GaugeName } from '../../../platform/metrics/catalog';
+import { createGauge } from '../../../platform/metrics/registry';
 
 /** The number of jobs in each phase and their size, for each queue. */
 export type QueueJobCounts = readonly Pick<Queue, 'name' | 'counts' | 'backlogBytes' | 'history'>[];
@@ -11,21 +13,18 @@ export type QueueJobCounts = readonly Pick<Queue, 'name' | 'counts' | 'backlogBy
 const CACHE_MS = 5_000;
 const READ_TIMEOUT_MS = 5_000;
 
-type SizeGauge = { name: string; help: string; getValue: (queue: QueueJobCounts[number]) => number | null };
+type SizeGauge = { name: GaugeName; getValue: (queue: QueueJobCounts[number]) => number | null };
 const SIZE_GAUGES: readonly SizeGauge[] = [
   {
     name: 'quorate_job_backlog_bytes',
-    help: 'Estimated size of the unfinished jobs in the cluster, by queue.',
     getValue: ({ backlogBytes }) => backlogBytes,
   },
   {
     name: 'quorate_job_history_bytes',
-    help: 'Estimated size of the finished jobs and the job logs in the cluster, by queue.',
     getValue: ({ history }) => history.bytes,
   },
   {
     name: 'quorate_job_history_oldest_timestamp_seconds',
-    help: 'Time at which the oldest job in the history finished, by queue.',
     getValue: ({ history }) => (history.oldestAt === null ? null : Date.parse(history.oldestAt) / 1_000),
   },
 ];
@@ -48,32 +47,20 @@ export const registerQueueGauges = (
     return cached;
   };
 
-  const gauge: Gauge<'queue' | 'phase'> = new Gauge({
-    name: 'quorate_jobs',
-    help: 'Number of jobs in the cluster, by queue and phase.',
-    labelNames: ['queue', 'phase'],
-    registers: [registry],
-    collect: async () => {
+  createGauge(registry, 'quorate_jobs', async (gauge) => {
+    const queues = await readCounts();
+    gauge.reset();
+    for (const { name: queue, counts } of queues ?? [])
+      for (const [phase, count] of Object.entries(counts)) gauge.set({ queue, phase }, count);
+  });
+  for (const { name, getValue } of SIZE_GAUGES) {
+    createGauge(registry, name, async (gauge) => {
       const queues = await readCounts();
       gauge.reset();
-      for (const { name: queue, counts } of queues ?? [])
-        for (const [phase, count] of Object.entries(counts)) gauge.set({ queue, phase }, count);
-    },
-  });
-  for (const { name, help, getValue } of SIZE_GAUGES) {
-    const sizeGauge: Gauge<'queue'> = new Gauge({
-      name,
-      help,
-      labelNames: ['queue'],
-      registers: [registry],
-      collect: async () => {
-        const queues = await readCounts();
-        sizeGauge.reset();
-        for (const queue of queues ?? []) {
-          const value = getValue(queue);
-          if (value !== null) sizeGauge.set({ queue: queue.name }, value);
-        }
-      },
+      for (const queue of queues ?? []) {
+        const value = getValue(queue);
+        if (value !== null) gauge.set({ queue: queue.name }, value);
+      }
     });
   }
 };

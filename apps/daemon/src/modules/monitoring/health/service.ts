@@ -28,6 +28,7 @@ import { getScrubState, isScrubOverdue } from '../../vm-backups/scrub-plan';
 import { findMissingMaintenance } from '../../vm-backups/trusted-hosts/health';
 import { listHaPools } from '../../vms/state/admission';
 import { findCapacityProblems } from './capacity';
+import { renderOverdueMetrics } from './metrics';
 import { createPoolMonitor } from './pool-monitor';
 import { createOutageTracker } from './vm-outages';
 import { findOverdueBackups, findVmProblems } from './vm-problems';
@@ -139,7 +140,7 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
   runLoop({ name: 'pool-health', everyMs: POOL_ROUND_INTERVAL_MS, signal, logger, run: checkPools });
   const checkImages = async () => hasNodes && publish({ IMAGE_UNAVAILABLE: await deps.findUnavailableImages(signal) });
   runLoop({ name: 'image-health', everyMs: IMAGES_INTERVAL_MS, signal, logger, run: checkImages });
-  return { publish, listPoolUsage: poolMonitor.listUsage };
+  return { publish, listPoolUsage: poolMonitor.listUsage, metricsText: () => renderOverdueMetrics(problems) };
 };
 
 /** Creates the function that finds the facts of the checks about VMs. It also passes their outages to the incidents. */

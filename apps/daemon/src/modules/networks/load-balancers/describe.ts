@@ -9,7 +9,8 @@ import {
 } from '@quorate/core/networks/load-balancer';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { memoizeByObject } from '@quorate/kit/memoize';
-import { Gauge, Registry } from 'prom-client';
+import { Registry } from 'prom-client';
+import { createGauge } from '../../../platform/metrics/registry';
 import type { Resource } from '../../../platform/resources/resource-store';
 import type { LoadBalancerRecord, LoadBalancerReport } from '../../resources/definitions/load-balancer';
 import { canServe } from './owner';
@@ -105,12 +106,7 @@ export const renderLoadBalancerMetrics = async (
   balancers: readonly (Status & { readonly name: string })[],
 ): Promise<string> => {
   const registry = new Registry();
-  const gauge = new Gauge({
-    name: 'quorate_load_balancer_backends',
-    help: 'Number of backends of the load balancer, by health: up, down, unknown or isolated.',
-    labelNames: ['load_balancer', 'health'],
-    registers: [registry],
-  });
+  const gauge = createGauge(registry, 'quorate_load_balancer_backends');
   for (const { name, backends } of balancers)
     for (const health of [...BackendHealthSchema.options, 'isolated'])
       gauge.labels(name, health).set(backends.filter((backend) => backend.health === health).length);

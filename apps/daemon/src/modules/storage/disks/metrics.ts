@@ -1,19 +1,18 @@
 /** Exports the health of disks and mirrors in the Prometheus text format. */
 import { listMirrors } from '@quorate/core/hosts/disks';
-import { Gauge, Registry } from 'prom-client';
+import { Registry } from 'prom-client';
+import { createGauge } from '../../../platform/metrics/registry';
 import type { HostRecord } from '../../nodes/host-service/reports';
 
 /** Renders the stored reports. A value that a disk does not report is absent. */
 export const renderDiskMetrics = (records: readonly HostRecord[]): Promise<string> => {
   const registry = new Registry();
-  const createGauge = (name: string, label: string, help: string) =>
-    new Gauge({ name, help, labelNames: ['host', label], registers: [registry] });
-  const healthy = createGauge('quorate_host_disk_healthy', 'disk', 'Whether SMART reports no problem of the disk.');
-  const unknown = createGauge('quorate_host_disk_health_unknown', 'disk', 'Whether the disk has no SMART status.');
-  const sectors = createGauge('quorate_host_disk_reallocated_sectors', 'disk', 'Sectors that the disk has replaced.');
-  const wear = createGauge('quorate_host_disk_wear_ratio', 'disk', "Used share of an SSD's rated endurance.");
-  const copies = createGauge('quorate_host_mirror_active_disks', 'pool', 'Disks with a complete copy of the mirror.');
-  const mounted = createGauge('quorate_host_pool_mounted', 'pool', "Whether the host has mounted the pool's storage.");
+  const healthy = createGauge(registry, 'quorate_host_disk_healthy');
+  const unknown = createGauge(registry, 'quorate_host_disk_health_unknown');
+  const sectors = createGauge(registry, 'quorate_host_disk_reallocated_sectors');
+  const wear = createGauge(registry, 'quorate_host_disk_wear_ratio');
+  const copies = createGauge(registry, 'quorate_host_mirror_active_disks');
+  const mounted = createGauge(registry, 'quorate_host_pool_mounted');
   for (const { name: host, report } of records) {
     for (const { id, smart } of report?.disks.disks ?? []) {
       unknown.labels(host, id).set(Number(smart.status === 'unknown'));
@@ -33,12 +32,7 @@ export const renderDiskMetrics = (records: readonly HostRecord[]): Promise<strin
 };
 
 const addArrayStates = (registry: Registry, records: readonly HostRecord[]): void => {
-  const arrayState = new Gauge({
-    name: 'quorate_host_array_state',
-    help: 'Is 1 for the current state of the system mirror and of each array that Quorate only monitors.',
-    labelNames: ['host', 'array', 'kind', 'state'],
-    registers: [registry],
-  });
+  const arrayState = createGauge(registry, 'quorate_host_array_state');
   for (const { name: host, report } of records) {
     const { systemMirror, otherArrays = [] } = report?.disks ?? {};
     if (systemMirror) arrayState.labels(host, 'system', 'md', systemMirror.state).set(1);

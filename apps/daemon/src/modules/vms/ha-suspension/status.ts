@@ -1,7 +1,8 @@
 /** Derives the status, the health checks and the metrics of the HA suspension from its records. */
 import { type HaNode, type HaStatus, HaStatusSchema, listAwaitedNodes } from '@quorate/core/api/ha';
 import type { PublishedFacts } from '@quorate/core/health/catalog';
-import { Gauge, Registry } from 'prom-client';
+import { Registry } from 'prom-client';
+import { createGauge } from '../../../platform/metrics/registry';
 import {
   type ClusterFencing,
   getSuspensionId,
@@ -65,15 +66,8 @@ export const findHaProblems = (status: HaStatus): HaProblems => {
 /** Returns the metrics in the Prometheus text format. */
 export const renderHaMetrics = (status: HaStatus): Promise<string> => {
   const registry = new Registry();
-  const registers = [registry];
-  const state = new Gauge({
-    name: 'quorate_ha_state',
-    help: 'Is 1 for the current state of VM high availability: armed, suspending, suspended or resuming.',
-    labelNames: ['state'],
-    registers,
-  });
+  const state = createGauge(registry, 'quorate_ha_state');
   for (const name of HaStatusSchema.shape.state.options) state.labels(name).set(Number(name === status.state));
-  const help = 'Number of hosts that have not confirmed the suspension of HA, or its end.';
-  new Gauge({ name: 'quorate_ha_awaited_nodes', help, registers }).set(listAwaitedNodes(status).length);
+  createGauge(registry, 'quorate_ha_awaited_nodes').set(listAwaitedNodes(status).length);
   return registry.metrics();
 };
