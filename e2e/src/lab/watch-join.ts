@@ -45,6 +45,8 @@ export const watchJoin = async (
   options.log(PHASE_LABELS.promoted);
 };
 
+const withoutSeconds = (line: string): string => line.replace(/\d+ s$/, '');
+
 const logJoinStates = async (
   cluster: Cluster,
   joiner: Replica,
@@ -55,10 +57,10 @@ const logJoinStates = async (
       .status(options.via)
       .then((status) => status.joins.find((candidate) => candidate.name === joiner.name))
       .catch(() => undefined);
-    if (join && join.phase !== 'promoted' && formatJoinProgress(join) !== lastLine) {
-      lastLine = formatJoinProgress(join);
-      options.log(lastLine);
-    }
-    await sleep(100, undefined, { signal: options.signal }).catch(() => {});
+    // A reason for a stall counts its seconds, which is no new state.
+    const line = join && join.phase !== 'promoted' ? formatJoinProgress(join) : lastLine;
+    if (withoutSeconds(line) !== withoutSeconds(lastLine)) options.log(line);
+    lastLine = line;
+    await sleep(250, undefined, { signal: options.signal }).catch(() => {});
   }
 };
