@@ -30,6 +30,19 @@ describe('openMemberLogPositions', () => {
     expect(positions.get('a')).toBeNull();
   });
 
+  it('keeps the positions until the data belongs to another etcd cluster', async () => {
+    const positions = await openMemberLogPositions(directory, 1);
+    for (const index of [10n, 12n]) positions.record('a', index);
+    positions.setEtcdCluster(0xc1n);
+    await positions.save();
+    const reopened = await openMemberLogPositions(directory, 1);
+    reopened.setEtcdCluster(0xc1n);
+    expect(reopened.get('a')).toBe(10n);
+    const restored = await openMemberLogPositions(directory, 1);
+    restored.setEtcdCluster(0xc2n);
+    expect(restored.get('a')).toBeNull();
+  });
+
   it('ignores a file that is corrupt or belongs to another generation', async () => {
     const positions = await openMemberLogPositions(directory, 1);
     for (const index of [10n, 12n]) positions.record('a', index);

@@ -12,6 +12,8 @@ const IndexSchema = z.string().regex(/^\d+$/);
 export const PositionsFileSchema = z.object({
   v: z.literal(1),
   generation: z.number().int().positive(),
+  /** The etcd cluster whose Raft log the positions refer to, in hexadecimal. */
+  etcdClusterId: z.string().optional(),
   members: z.record(z.string(), IndexSchema),
 });
 
@@ -28,6 +30,11 @@ export type MemberLogPositions = {
   readonly record: (memberId: string, index: bigint) => void;
   /** Forgets the position of a member that continues with older data. */
   readonly forget: (memberId: string) => void;
+  /**
+   * Sets the etcd cluster of the local data, and forgets the positions in another cluster's log. A restore with etcdutl
+   * starts a new log, in which a member can have its former ID.
+   */
+  readonly setEtcdCluster: (clusterId: bigint) => void;
   /** Writes the positions to disk if they have changed. File system errors are passed on to the caller. */
   readonly save: () => Promise<void>;
 };
@@ -40,7 +47,9 @@ const positionsFile = (dataDir: string): string => join(dataDir, 'member-notes.j
  */
 export const openMemberLogPositions = async (dataDir: string, generation: number): Promise<MemberLogPositions> => {
   const positions = new Map<string, { durable: bigint | null; newest: bigint }>();
-  for (const [id, index] of Object.entries(await readPositions(dataDir, generation)))
+  const stored = await readPositions(dataDir, generation);
+  let etcdClusterId = stored?.etcdClusterId;
+  for (const [id, index] of Object.entries(stored?.members ?? {}))
     positions.set(id, { durable: BigInt(index), newest: BigInt(index) });
   let isChanged = false;
   return {
@@ -54,6 +63,13 @@ export const openMemberLogPositions = async (dataDir: string, generation: number
     forget: (id) => {
       isChanged = positions.delete(id) || isChanged;
     },
+    setEtcdCluster: (clusterId) => {
+      const id = clusterId.toString(16);
+      if (id === etcdClusterId) return;
+      if (etcdClusterId !== undefined) positions.clear();
+      etcdClusterId = id;
+      isChanged = true;
+    },
     save: async () => {
       if (!isChanged) return;
       isChanged = false;
@@ -61,7 +77,10 @@ export const openMemberLogPositions = async (dataDir: string, generation: number
         [...positions].flatMap(([id, { durable }]) => (durable === null ? [] : [[id, String(durable)]])),
       );
       try {
-        await writeFileAtomic(positionsFile(dataDir), `${JSON.stringify({ v: 1, generation, members })}\n`);
+        await writeFileAtomic(
+          positionsFile(dataDir),
+          `${JSON.stringify({ v: 1, generation, etcdClusterId, members })}\n`,
+        );
       } catch (error) {
         isChanged = true;
         throw error;
@@ -70,12 +89,15 @@ export const openMemberLogPositions = async (dataDir: string, generation: number
   };
 };
 
-const readPositions = async (dataDir: string, generation: number): Promise<Readonly<Record<string, string>>> => {
+const readPositions = async (
+  dataDir: string,
+  generation: number,
+): Promise<z.output<typeof PositionsFileSchema> | null> => {
   const text = await readFileIfExists(positionsFile(dataDir));
   try {
     const stored = PositionsFileSchema.parse(JSON.parse(text ?? ''));
-    return stored.generation === generation ? stored.members : {};
+    return stored.generation === generation ? stored : null;
   } catch {
-    return {};
+    return null;
   }
 };

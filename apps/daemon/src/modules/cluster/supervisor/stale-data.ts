@@ -50,6 +50,8 @@ export const startStaleDataCheck = async (context: StaleDataContext): Promise<St
     const walEnd = await skimWal(paths.etcdDataDir);
     // Either there is no log yet, or the log is unreadable and etcd will report the problem itself.
     if (walEnd === null) return;
+    // The ID is zero if the start of the segment is unreadable.
+    if (walEnd.clusterId !== 0n) positions.setEtcdCluster(walEnd.clusterId);
     const id = walEnd.memberId.toString(16);
     const otherVoters = cachedMembers.filter((member) => member.id !== id && member.role === 'voter');
     const startedAt = systemClock.monotonic();
@@ -124,7 +126,10 @@ const queryOtherVoters = async (
 const trackLogPositions = ({ logger, observer, signal }: StaleDataContext, positions: MemberLogPositions): void => {
   const recordPositions = async (): Promise<void> => {
     const localStatus = observer.etcdStatus();
-    if (localStatus !== null) positions.record(localStatus.memberId.toString(16), localStatus.raftIndex);
+    if (localStatus !== null) {
+      positions.setEtcdCluster(localStatus.clusterId);
+      positions.record(localStatus.memberId.toString(16), localStatus.raftIndex);
+    }
     for (const { id } of observer.members()) {
       const contact = observer.getPeerReport(id);
       if (contact?.isFresh === true) positions.record(id, BigInt(contact.status.raftIndex));
