@@ -19,7 +19,8 @@ export async function inspectEtcd(bin, minimum) {
     const file = join(bin, name);
     if (!existsSync(file)) return { problem: `${file} does not exist` };
     const result = await capture(file, [name === 'etcd' ? '--version' : 'version'], {
-      timeoutMs: 60_000,
+      // A program that is slow on a busy computer must not count as unusable.
+      timeoutMs: 600_000,
       env: { ...process.env, ETCDCTL_API: '3' },
     });
     const version = /[Vv]ersion: (\d+\.\d+\.\d+)/.exec(result.stdout)?.[1];

@@ -42,8 +42,11 @@ export const checks = [
  * The stories of `test:all`: tests of real clusters, by their path below `e2e/src`. `npm test` runs the two of the classes
  * `smoke` and `ui-smoke`. There are at most twelve in total, so a new story must replace one.
  */
-const stories = ['ceph', 'quorum-lost', 'restore', 'rolling-upgrade', 'vm-ha', 'vm-migration', 'vm-restore-in-place'];
-const uiStories = ['failover', 'failover-operations', 'failover-partition'];
+const stories = [
+  ...['ceph', 'npm-package', 'quorum-lost', 'restore', 'rolling-upgrade', 'specification'],
+  ...['vm-ha', 'vm-migration', 'vm-restore-in-place'],
+];
+const uiStories = ['failover'];
 
 /** The shortest stories, which CI runs after `npm test`. */
 export const ciStories = ['restore', 'vm-migration'].map((name) => `e2e/src/drills/${name}.e2e.ts`);
