@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { MemberListSchema } from '@quorate/core/api/cluster';
 import { QUORATE_VERSION as VERSION } from '@quorate/core/version';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { FIRST_HOST, findFreeBlock } from '../harness/addresses';
 import { childEnv, repoRoot } from '../harness/paths';
 import { type Child, createProcessGroup } from '../harness/processes';
@@ -138,6 +138,8 @@ describe('the npm package', { timeout: TIMEOUT_MS }, () => {
   it('runs a lab with the dashboard, three voters, a job and a verified cluster backup', async () => {
     const installed = listInstalledFiles('tarball');
     const lab = startAsUser('lab', `PATH="$HOME/etcd:$PATH" exec node_modules/.bin/quorate-lab --subnet ${subnet}`);
+    // SIGKILL would end only the script that has started the lab.
+    onTestFinished(async () => void (await lab.stop({ graceMs: 120_000 })), 150_000);
     await waitWhileRunning(lab, () => lab.output().includes('The cluster started'));
     expect(lab.output()).toContain('to run VMs, install QEMU');
 

@@ -14,6 +14,7 @@ import { lastLines } from './log-lines';
 import type { ProcessGroup } from './processes';
 import { createReplicaProcess, type ReplicaProcess, type StartOptions } from './replica-process';
 import { type CommandOptions, type CommandResult, runCommand } from './run-command';
+import { chooseSocketPath } from './socket-path';
 
 export type ReplicaSpec = {
   readonly name: string;
@@ -99,7 +100,7 @@ export const createReplica = (group: ProcessGroup, spec: ReplicaSpec): Replica =
   const dataDir = path.join(dir, 'data');
   const configFile = path.join(dir, 'quorate.yaml');
   const logFile = path.join(dir, 'quorated.log');
-  const socketPath = path.join(dataDir, 'admin.sock');
+  const socketPath = chooseSocketPath(dataDir);
   const enter = spec.network?.enter ?? [];
   const isTls = spec.config?.hasTls === true || spec.config?.advertiseUrl !== undefined;
   const target: HttpTarget = spec.network

@@ -184,7 +184,8 @@ const start = async (lab: LabContext, signal: AbortSignal): Promise<void> => {
   const { cluster, spare, subnet, progress } = lab;
   const context = { cluster, progress, signal };
   // A spare that has joined can be needed for the quorum.
-  if (hasMemberData(spare.replica.dir)) await spare.start();
+  const hasSpare = hasMemberData(spare.replica.dir);
+  if (hasSpare) await spare.start().then(() => progress.step(SPARE, 'starting with existing data'));
   const clusterReady = startClusterAndVms(context);
   const dashboardBuilt = isInstalledPackage() ? Promise.resolve() : buildDashboard(progress, signal);
   const isClusterReadyFirst = await Promise.race([dashboardBuilt.then(() => false), clusterReady.then(() => true)]);
@@ -194,7 +195,7 @@ const start = async (lab: LabContext, signal: AbortSignal): Promise<void> => {
   const step = { subject: first.name, action: 'read the status', remedy: REMEDY };
   const status = await runStep(context, step, () => cluster.status(first));
   const seconds = progress.elapsedSeconds();
-  progress.print(formatLabSummary(cluster, { status, seconds, subnet, hasCeph: lab.ceph !== null }));
+  progress.print(formatLabSummary(cluster, { status, seconds, subnet, hasSpare, hasCeph: lab.ceph !== null }));
   watchHostKeys({ replicas: cluster.replicas, spare, input: process.stdin }, progress, signal);
 };
 

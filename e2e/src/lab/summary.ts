@@ -14,6 +14,7 @@ export const formatLabSummary = (
     readonly status: ClusterStatus;
     readonly seconds: number;
     readonly subnet: number;
+    readonly hasSpare: boolean;
     readonly hasCeph: boolean;
   },
 ): string => {
@@ -58,7 +59,12 @@ export const formatLabSummary = (
     '',
     'In this terminal:',
     row(`${count - 1} and Enter`, `cuts the power of ${victim.name}, or starts it again. Each host has its number.`),
-    row(`${SPARE_KEY} and Enter`, 'starts a spare host, which you can join with "Add host" on the Hosts page.'),
+    row(
+      `${SPARE_KEY} and Enter`,
+      options.hasSpare
+        ? 'does the same for the spare host.'
+        : 'starts a spare host, which you can join with "Add host" on the Hosts page.',
+    ),
     row(
       'Ctrl-C',
       `stops the lab and keeps its data. "${formatRestartCommand(options.subnet, `--replicas ${largerCount}`)}" adds hosts.`,
