@@ -32,6 +32,7 @@ const MAX_IDLE_MINUTES = 5;
 /** A process that has exited this often has a problem that waiting does not solve. */
 const MAX_EXITS = 4;
 const MAX_PAUSE_MS = 10_000;
+const REPORT_EVERY_MS = 10_000;
 
 /**
  * Repeats `attempt`, which must be safe to repeat and must have its own timeout. A host makes progress when it logs a
@@ -43,6 +44,7 @@ export const runStep = async <T>(context: StepContext, step: Step, attempt: () =
   const { cluster, progress, signal } = context;
   const messages = new Set<string>();
   let progressedAt = performance.now();
+  let reportedAt = progressedAt;
   let exits = 0;
   for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
     signal?.throwIfAborted();
@@ -62,7 +64,10 @@ export const runStep = async <T>(context: StepContext, step: Step, attempt: () =
           `${failure}, and no host has made progress for ${MAX_IDLE_MINUTES} minutes: ${reason}\n${step.remedy}`,
           { cause: error },
         );
-      progress.warn(step.subject, `still trying to ${step.action} (${reason.split('\n')[0]?.replace(/:$/, '')})`);
+      if (performance.now() - reportedAt >= REPORT_EVERY_MS) {
+        reportedAt = performance.now();
+        progress.warn(step.subject, `still trying to ${step.action} (${reason.split('\n')[0]?.replace(/:$/, '')})`);
+      }
       await sleep(pauseMs, undefined, signal && { signal });
     }
   }
