@@ -39,6 +39,8 @@ const prepare = async (script: string): Promise<string> => {
 const userCommand = (folder: string, script: string) => ({
   command: [...AS_USER, 'sh', '-ec', `cd "$HOME/${folder}"; ${script}`],
   env: {
+    // The dashboard's types require this variable, which a user does not set.
+    NODE_ENV: undefined as never,
     HOME: home,
     PATH: path.join(home, 'bin'),
     NODE_EXTRA_CA_CERTS: process.env['TEST_HOST_CA_CERTS'],

@@ -42,9 +42,8 @@ const REPORT_EVERY_MS = 10_000;
  */
 export const runStep = async <T>(context: StepContext, step: Step, attempt: () => Promise<T>): Promise<T> => {
   const { cluster, progress, signal } = context;
-  const messages = new Set<string>();
-  let progressedAt = performance.now();
-  let reportedAt = progressedAt;
+  const getIdleMs = watchLogs(cluster);
+  let reportedAt = performance.now();
   let exits = 0;
   for (let pauseMs = 250; ; pauseMs = Math.min(2 * pauseMs, MAX_PAUSE_MS)) {
     signal?.throwIfAborted();
@@ -52,14 +51,11 @@ export const runStep = async <T>(context: StepContext, step: Step, attempt: () =
       return await attempt();
     } catch (error) {
       signal?.throwIfAborted();
-      const { size } = messages;
-      for (const { name, log } of cluster.replicas) for (const { msg } of log()) messages.add(`${name} ${msg}`);
-      if (messages.size > size) progressedAt = performance.now();
       if (error instanceof StopWaitingError) exits += 1;
       const failure = `${step.subject}: could not ${step.action}`;
       const reason = describeError(error);
       if (exits === MAX_EXITS) throw new StepError(`${failure}: ${reason}\n${step.remedy}`, { cause: error });
-      if (performance.now() - progressedAt > MAX_IDLE_MINUTES * 60_000)
+      if (getIdleMs() > MAX_IDLE_MINUTES * 60_000)
         throw new StepError(
           `${failure}, and no host has made progress for ${MAX_IDLE_MINUTES} minutes: ${reason}\n${step.remedy}`,
           { cause: error },
@@ -71,6 +67,18 @@ export const runStep = async <T>(context: StepContext, step: Step, attempt: () =
       await sleep(pauseMs, undefined, signal && { signal });
     }
   }
+};
+
+/** Returns a function that reads the logs, and returns the time since it last found a new message. */
+const watchLogs = ({ replicas }: StepContext['cluster']): (() => number) => {
+  const messages = new Set<string>();
+  let progressedAt = performance.now();
+  return () => {
+    const { size } = messages;
+    for (const { name, log } of replicas) for (const { msg } of log()) messages.add(`${name} ${msg}`);
+    if (messages.size > size) progressedAt = performance.now();
+    return performance.now() - progressedAt;
+  };
 };
 
 const describeError = (error: unknown): string => {
