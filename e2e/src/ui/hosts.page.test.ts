@@ -88,7 +88,7 @@ test.describe('hosts, of which one is dead', () => {
 
   test('cannot be removed while they run VMs', async ({ page }) => {
     await selectAction(page, 'host-1', 'Remove…');
-    await expect(dialogOf(page)).toContainText('host-1 still has these VMs: db1');
+    await expect(dialogOf(page)).toContainText(/host-1 still has these VMs: .*\bdb1,/);
     await expect(button(page, 'Remove host')).toBeDisabled();
     await button(page, 'Only move VMs…').click();
     await button(page, 'Only block new VMs').click();

@@ -81,10 +81,11 @@ export async function runChecks({ env }) {
  * one if the runner failed without a reported failure.
  */
 export function findUnreportedFailures({ stage, status, results }) {
+  const hasFailedTests = results.some(({ failed }) => failed.length > 0);
   // Playwright reports nothing for a file whose tests are all extended.
-  if (status === 0 && stage.isBrowser && !stage.isExtended) return [];
+  if ((status === 0 || hasFailedTests) && stage.isBrowser && !stage.isExtended) return [];
   const missing = stage.files.filter((file) => !results.some((result) => result.file === file));
-  const isExplained = status === 0 || missing.length > 0 || results.some(({ failed }) => failed.length > 0);
+  const isExplained = status === 0 || missing.length > 0 || hasFailedTests;
   return isExplained ? missing : [results.at(-1).file];
 }
 

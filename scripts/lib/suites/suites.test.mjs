@@ -71,6 +71,11 @@ describe('results', () => {
     expect(findUnreportedFailures({ stage, status: 1, results })).toEqual(['b']);
   });
 
+  it('do not blame a browser file with only extended tests for the failure of another file', () => {
+    const stage = { files: ['extended', 'b'], isBrowser: true, isExtended: false };
+    expect(findUnreportedFailures({ stage, status: 1, results: [toResult('b', { failed: ['x'] })] })).toEqual([]);
+  });
+
   it('stay readable after a crash during a write', () => {
     const target = { resultsFile: join(createDirectory(), 'results') };
     appendResult(toResult(join(root, 'a')), target);
