@@ -158,7 +158,7 @@ const joinAt = async (
       schema: VersionSchema,
       signal,
     });
-    requireSupportedVersion(cluster.quorateVersion, { subject: `the replica at ${url} runs` });
+    requireSupportedVersion(cluster.quorateVersion, { subject: `the replica at ${url} runs`, isPeer: true });
     // The key of a removed node is revoked, so that node retries with a new key.
     const { keyPem, certPem, warning } = await requestCertificate(
       existing?.name === name ? existing.keyPem : await loadOrCreatePendingKey(),

@@ -135,7 +135,8 @@ export const enforceAccessRules = (fastify: FastifyInstance, check: AccessCheckD
 export const requireSupportedPeer = ({ headers }: FastifyRequest): void =>
   requireSupportedVersion(headers[VERSION_HEADER]?.toString(), {
     subject: 'the connecting host runs',
-    hint: "Install the cluster's Quorate version on that host, move its data directory elsewhere, and join it again.",
+    hint: "Install the cluster's Quorate version on that host.",
+    isPeer: true,
   });
 
 /**

@@ -323,10 +323,10 @@ describe('evaluateVoters', () => {
   });
 });
 
-it.each([
-  ['0.4.0', '0.5.0', 'Install Quorate 0.5'],
-  ['0.5.0', '0.4.0', 'Create a new cluster'],
-])('rejects a join of Quorate %s to a cluster that runs %s', (joiner, cluster, fix) => {
-  const check = evaluateVersions({ joiner: versions('3.6.0', joiner), cluster: versions('3.6.0', cluster) });
-  expect(check).toMatchObject({ code: 'JOIN_VERSION_INCOMPATIBLE', fix: expect.stringContaining(fix) });
-});
+it.each([['0.4.0', '0.5.0', 'Install Quorate 0.5']])(
+  'rejects a join of Quorate %s to a cluster that runs %s',
+  (joiner, cluster, fix) => {
+    const check = evaluateVersions({ joiner: versions('3.6.0', joiner), cluster: versions('3.6.0', cluster) });
+    expect(check).toMatchObject({ code: 'JOIN_VERSION_INCOMPATIBLE', fix: expect.stringContaining(fix) });
+  },
+);

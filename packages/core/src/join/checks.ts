@@ -7,7 +7,6 @@ import { CHECK_IDS, type CheckId, type JoinCheck } from '../cluster/join-saga';
 import type { MemberRole } from '../cluster/member';
 import { ELECTION_PER_ROUND_TRIP, FSYNC_PER_HEARTBEAT, TIMER_PROFILES, type Timers } from '../cluster/timers';
 import { normalizeUrl } from '../text/address';
-import { isUnsupportedVersion } from '../versions/oldest-supported';
 import { failCheck, passCheck, warnCheck } from './check-result';
 import type { Versions } from './wire';
 
@@ -147,8 +146,6 @@ export const evaluateVersions = ({
   const etcd = { joiner: parseVersion(joiner.etcd), cluster: parseVersion(cluster.etcd) };
   const quorate = { joiner: parseVersion(joiner.quorate), cluster: parseVersion(cluster.quorate) };
   const quorateMismatch = `Quorate ${joiner.quorate} cannot join a cluster that runs Quorate ${cluster.quorate}`;
-  if (isUnsupportedVersion(cluster.quorate) && !isUnsupportedVersion(joiner.quorate))
-    return fail(quorateMismatch, 'The cluster cannot be upgraded to this release. Create a new cluster instead.');
   if (
     !etcd.joiner ||
     !etcd.cluster ||

@@ -6,17 +6,18 @@ import { compareNatural } from '../text/natural-order';
 
 /** The oldest release series whose data this release reads. */
 const OLDEST_SUPPORTED_SERIES = '0.5';
+/** The oldest release series whose hosts can share a cluster with this release. */
+const OLDEST_PEER_SERIES = '0.6';
 
 /** The request header in which replicas and nodes send their Quorate version to a replica listener. */
 export const VERSION_HEADER = 'quorate-version';
-
-/** Returns true if a Quorate version, such as "0.4.0", is older than `OLDEST_SUPPORTED_SERIES`. */
-export const isUnsupportedVersion = (version: string): boolean => compareNatural(version, OLDEST_SUPPORTED_SERIES) < 0;
 
 type VersionSource = {
   /** The start of the error message, up to the version, such as "this node runs". */
   readonly subject: string;
   readonly hint?: string;
+  /** Set this for the version of a running host, as opposed to that of stored data. */
+  readonly isPeer?: boolean;
 };
 
 /**
@@ -25,11 +26,15 @@ type VersionSource = {
  * @param version - Undefined if the source states no version, which only unsupported versions omit.
  * @returns An `UPGRADE_UNSUPPORTED` error, or null if the version is supported.
  */
-export const checkVersion = (version: string | undefined, { subject, hint }: VersionSource): AppError | null => {
-  if (version !== undefined && !isUnsupportedVersion(version)) return null;
+export const checkVersion = (
+  version: string | undefined,
+  { subject, hint, isPeer }: VersionSource,
+): AppError | null => {
+  const oldest = isPeer ? OLDEST_PEER_SERIES : OLDEST_SUPPORTED_SERIES;
+  if (version !== undefined && compareNatural(version, oldest) >= 0) return null;
   const found = version === undefined ? 'an older version of Quorate' : `Quorate ${version}`;
   return new AppError('UPGRADE_UNSUPPORTED', {
-    message: `${subject} ${found}, but this release supports only Quorate ${OLDEST_SUPPORTED_SERIES} and newer`,
+    message: `${subject} ${found}, but this release supports only Quorate ${oldest} and newer`,
     ...(hint === undefined ? {} : { hint }),
     data: { isFinal: true },
   });

@@ -15,12 +15,10 @@ import {
   evaluateFreeSpace,
   evaluateFsync,
   evaluateRoundTrip,
-  evaluateVersions,
   getJoinSpaceBytes,
   PREPARE_TIMEOUT_MS,
 } from '@quorate/core/join/checks';
 import { type Joiner, type PrepareResponse, PrepareResponseSchema } from '@quorate/core/join/wire';
-import { isUnsupportedVersion } from '@quorate/core/versions/oldest-supported';
 import { parseEndpointUrl, parsePeerUrl } from '@quorate/host/addresses';
 import { dialBack, listenNonce } from '@quorate/host/dial-back';
 import { freeBytes, isSameFileSystem, measureFsync, nearestDirectory } from '@quorate/host/disk';
@@ -98,13 +96,7 @@ export const runPreflight = async (
       await checkFreeSpace(host, disks.all, response.dbSizeBytes),
       evaluateDial({ id: 'dial-peer', side: 'joiner', dials }),
     ];
-    // A cluster that is too old rejects this host too, but does not know that it cannot be upgraded.
-    const clusterChecks = response.checks.map((check) =>
-      check.id === 'versions' && isUnsupportedVersion(response.versions.quorate)
-        ? evaluateVersions({ joiner: joiner.versions, cluster: response.versions })
-        : check,
-    );
-    return { checks: [...clusterChecks, ...localChecks], response };
+    return { checks: [...response.checks, ...localChecks], response };
   } finally {
     await ports.close();
   }
