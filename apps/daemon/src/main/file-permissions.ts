@@ -14,6 +14,7 @@ import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { succeeds } from '@quorate/core/errors/attempt';
 import type { HealthCheckFacts } from '@quorate/core/health/catalog';
+import { shellQuote } from '@quorate/core/text/shell-quote';
 import { access, chmod, lstat, readdir, realpath, stat } from '@quorate/kit/isolated-fs';
 import type { Logger } from '@quorate/kit/logger';
 
@@ -205,5 +206,3 @@ const listTree = async (dir: string): Promise<readonly string[]> => {
 };
 
 const formatMode = (mode: number): string => (mode & 0o7777).toString(8).padStart(4, '0');
-
-const shellQuote = (path: string): string => (/^[\w./+@-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`);

@@ -4,6 +4,7 @@
  *
  * Source: the GNU tar manual, "Storing Sparse Files", format 0.1.
  */
+import { shellQuote } from '@quorate/core/text/shell-quote';
 import type { Guestfsd } from '@quorate/qemu/guestfs/daemon-client';
 
 /** A part of a file, in bytes. */
@@ -42,7 +43,7 @@ export const readSparseMap = async (guestfsd: Guestfsd, file: string, sizeBytes:
   // The shell runs outside the file system, where an absolute symbolic link has another meaning.
   const path = (await guestfsd.call('realpath', file)).string();
   // The file is tar's standard input, so that its name does not appear in the header.
-  const input = `"$root"'${path.replaceAll("'", `'\\''`)}'`;
+  const input = `"$root"${shellQuote(path)}`;
   const script = [
     `timeout ${TIMEOUT_SECONDS} tar -chf - --sparse-version=0.1 --format=posix /proc/self/fd/0 2>/dev/null <${input}`,
     `tail -c +${TAR_BLOCK_BYTES + 1}`,

@@ -1,5 +1,5 @@
 import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
-import { shellQuote } from '../../lib/shell-quote';
+import { shellQuote } from '@quorate/core/text/shell-quote';
 
 const TOKEN_FILE = '/etc/quorate/cluster-join-token';
 /** The number of checksum characters at the end of an invitation. See `@quorate/core/join/checksum`. */

@@ -1,3 +1,5 @@
+import { shellQuote } from '@quorate/core/text/shell-quote';
+
 type Login = {
   /** The public URLs of the replicas. Null stands for a replica whose URL is not known. */
   readonly publicUrls: readonly (string | null)[];
@@ -19,7 +21,5 @@ export const buildLoginCommand = ({ publicUrls, servingUrl, caFingerprint, user 
   const isPinned = caFingerprint !== null && servingUrl.startsWith('https:');
   const options = ['--endpoint', endpoints.join(','), ...(isPinned ? ['--ca-fingerprint', caFingerprint] : [])];
   const credential = user === null ? ['--token-file', 'FILE'] : ['--user', user];
-  return ['quorate', 'login', ...options, ...credential].map(quote).join(' ');
+  return ['quorate', 'login', ...options, ...credential].map(shellQuote).join(' ');
 };
-
-const quote = (word: string): string => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
