@@ -1,5 +1,5 @@
-// `npm run release`: builds and signs all files of a release from a tagged commit. It uploads nothing. See "Releasing"
-// in CONTRIBUTING.md.
+// `npm run release`: builds and signs all files of a release from a tagged commit. It uploads nothing. See
+// RELEASING.md.
 import {
   existsSync,
   mkdirSync,

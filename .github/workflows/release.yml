@@ -1,5 +1,5 @@
 # Builds a release from a tag and attaches its files to a draft. A maintainer reviews and publishes the draft.
-# "Releasing" in CONTRIBUTING.md describes the secrets and the variable.
+# RELEASING.md describes the secrets and the variable.
 name: Release
 
 on:

@@ -40,7 +40,7 @@ const findProblems = (declaration: ProcedureDeclaration): string[] => {
 };
 
 describe('project rules', () => {
-  it('cover every resource route and every text field that members can send (see "Add a route" in CONTRIBUTING.md)', () => {
+  it('cover every resource route and every text field that members can send (see "Add a route" in CHECKLISTS.md)', () => {
     const procedures = listProcedures(t.router(resourceRoutes));
     expect(procedures.length).toBeGreaterThan(100);
     expect(procedures.flatMap(findProblems)).toEqual([]);

@@ -1,4 +1,4 @@
-// The two ways to declare a health check. "Add a health check" in CONTRIBUTING.md describes the steps.
+// The two ways to declare a health check. "Add a health check" in CHECKLISTS.md describes the steps.
 import type { HealthView } from './health-view';
 
 export type CheckMessages = {

@@ -1,6 +1,6 @@
 /**
  * Declares each type of device that a VM's spec can configure: what the device means for placement, restarts and
- * migration. The part that runs on a node is in `apps/agent/src/vms/devices`. See "Add a device" in CONTRIBUTING.md.
+ * migration. The part that runs on a node is in `apps/agent/src/vms/devices`. See "Add a device" in CHECKLISTS.md.
  */
 
 import { getPoolCapabilities } from '../storage/pool-types';

@@ -1,6 +1,6 @@
 /**
  * Declares each type of storage pool. Code outside a driver reads a capability here instead of comparing the type. See
- * "Add a storage driver" in CONTRIBUTING.md.
+ * "Add a storage driver" in CHECKLISTS.md.
  */
 import * as z from 'zod';
 import type { PoolLocation } from '../vms/vm';
