@@ -1,6 +1,6 @@
-// Finds banned terms for `scripts/checks/terminology.mjs`. STYLE.md has three lists: "Word list" applies to documents
-// and user-facing strings, "Words to avoid in code" to comments, test titles and names, and "Words to avoid in data" to
-// property names and string values.
+// Finds banned terms for `scripts/checks/terminology.mjs`. `terminology.md` next to it has three lists: "Word list"
+// applies to documents and user-facing strings, "Words to avoid in code" to comments, test titles and names, and "Words
+// to avoid in data" to property names and string values.
 import { parseSync, Visitor } from 'oxc-parser';
 
 /** A comment with this marker exempts its own line and the next line. */
@@ -13,18 +13,18 @@ const TEST_FUNCTIONS = new Set(['describe', 'it', 'test']);
  */
 
 /**
- * Reads the word list below `heading` from the text of STYLE.md. Banned terms are the code spans in the first column of
+ * Reads the word list below `heading` from `terminology.md`. Banned terms are the code spans in the first column of
  * its table, and allowed phrases are the code spans in the paragraph that starts with "Allowed phrases".
  *
  * @returns {WordList}
  * @throws Error if the section is missing or lists no terms.
  */
-export function parseWordList(styleGuide, heading = 'Word list') {
-  const section = new RegExp(`^### ${heading}\\n([\\s\\S]*?)(?=^#)`, 'm').exec(styleGuide)?.[1] ?? '';
+export function parseWordList(markdown, heading = 'Word list') {
+  const section = new RegExp(`^## ${heading}\\n([\\s\\S]*?)(?=^#)`, 'm').exec(`${markdown}\n#`)?.[1] ?? '';
   const codeSpans = (text) => [...text.matchAll(/`([^`]+)`/g)].map(([, span]) => span.replaceAll(/\s+/g, ' '));
   const rows = [...section.matchAll(/^\| (.+?) \| (.+?) \|$/gm)];
   const banned = rows.flatMap(([, terms, replacement]) => codeSpans(terms).map((term) => ({ term, replacement })));
-  if (banned.length === 0) throw new Error(`STYLE.md has no terms in its section "${heading}".`);
+  if (banned.length === 0) throw new Error(`terminology.md has no terms in its section "${heading}".`);
   const allowed = codeSpans(/^Allowed phrases[\s\S]*?\n\n/m.exec(section)?.[0] ?? '');
   return { banned, allowed };
 }

@@ -11,8 +11,8 @@ import {
   passagesOfSource,
 } from './terminology.mjs';
 
-const styleGuide = readFileSync(join(root, 'STYLE.md'), 'utf8');
-const findTerms = createTermFinder(parseWordList(styleGuide));
+const wordLists = readFileSync(join(root, 'scripts/checks/terminology.md'), 'utf8');
+const findTerms = createTermFinder(parseWordList(wordLists));
 const report = (passages) => passages.flatMap(findTerms).map(({ line, term }) => `${line}: ${term}`);
 const checkSource = (...lines) => report(passagesOfSource('example.tsx', lines.join('\n')));
 const checkMarkdown = (...lines) => report(passagesOfMarkdown(lines.join('\n')));
@@ -59,7 +59,7 @@ describe('the terminology check', () => {
 });
 
 describe('the terminology check for code', () => {
-  const findInCode = createTermFinder(parseWordList(styleGuide, 'Words to avoid in code'));
+  const findInCode = createTermFinder(parseWordList(wordLists, 'Words to avoid in code'));
   const checkFile = (path, ...lines) =>
     passagesOfCode(path, lines.join('\n'))
       .flatMap(findInCode)
