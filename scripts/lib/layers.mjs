@@ -23,6 +23,7 @@ const WORKSPACES = {
       'platform',
       'modules/access',
       'modules/jobs',
+      'modules/settings',
       'modules/cluster',
       'modules/data',
       'modules/cluster-backups',

@@ -13,6 +13,7 @@ import { manifestsRoutes } from '../modules/manifests/routes';
 import { monitoringRoutes } from '../modules/monitoring/routes';
 import { networksRoutes } from '../modules/networks/routes';
 import { projectsRoutes } from '../modules/projects/routes';
+import { settingsRoutes } from '../modules/settings/routes';
 import { siteRecoveryRoutes } from '../modules/site-recovery/routes';
 import { storageRoutes } from '../modules/storage/routes';
 import { tasksRouter } from '../modules/tasks/router';
@@ -25,6 +26,7 @@ import { listProcedures, type ProcedureDeclaration } from '../platform/rpc/intro
 const routes = {
   ...accessRoutes,
   ...clusterRoutes,
+  ...settingsRoutes,
   ...platformRoutes,
   ...jobsRoutes,
   ...backupRoutes,

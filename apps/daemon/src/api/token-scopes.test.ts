@@ -3,7 +3,7 @@ import { findScopeWarning, SCOPES } from '@quorate/core/access/role';
 import { isAccessSetting, isSecretSetting, SETTING_KEYS } from '@quorate/core/config/cluster-settings';
 import { canReadKind, requireChangeKind, requireCreateJob } from '@quorate/core/jobs/job-access';
 import { describe, expect, it } from 'vitest';
-import { planSettingsUpdate } from '../modules/cluster/settings/plan-update';
+import { planSettingsUpdate } from '../modules/settings/plan-update';
 import { checkAccess } from '../platform/rpc/procedures';
 import { SCOPED_ADMIN_ROUTES } from '../platform/rpc/route-scopes';
 import { restOperations } from './rest/operations';

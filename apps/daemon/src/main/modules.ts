@@ -23,6 +23,7 @@ import { startNodesModule } from '../modules/nodes/module';
 import { startProjectsModule } from '../modules/projects/module';
 import { createProjectFinder } from '../modules/projects/request-budgets';
 import { imagesUsingFile } from '../modules/resources/definitions/pool';
+import { startSettingsModule } from '../modules/settings/module';
 import { startSiteRecoveryModule } from '../modules/site-recovery/module';
 import { type StoragePort, startStorageModule } from '../modules/storage/module';
 import { createKitStorageReader } from '../modules/storage/replicated/recovery-kit';
@@ -146,7 +147,6 @@ export const startModules = (
   });
   const cluster = startClusterModule(context, modules.cluster, {
     parsing,
-    host,
     isStopping,
     moduleMetrics: async (): Promise<string> =>
       (await Promise.all([guests.metricsText(), platform.metricsText()])).join(''),
@@ -168,6 +168,7 @@ export const startModules = (
     ...platform.services,
     ...context.access,
     ...jobs.services,
+    ...startSettingsModule(context, host).services,
     ...cluster.services,
     ...data.services,
     ...backup.services,

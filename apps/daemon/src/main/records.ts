@@ -9,6 +9,7 @@ import { jobsRecords } from '../modules/jobs/records';
 import { networksRecords } from '../modules/networks/records';
 import { projectsRecords } from '../modules/projects/records';
 import { resourcesRecords } from '../modules/resources/records';
+import { settingsRecords } from '../modules/settings/records';
 import { platformRecords } from '../platform/records';
 import { createRecordCheck } from '../platform/store/record-decoders';
 
@@ -21,6 +22,7 @@ export const validateRecord = createRecordCheck({
   ...accessRecords,
   ...jobsRecords,
   ...clusterRecords,
+  ...settingsRecords,
   ...dataRecords,
   ...backupRecords,
   ...resourcesRecords,

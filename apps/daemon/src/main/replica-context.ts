@@ -20,8 +20,6 @@ import type { CachedMember } from '../modules/cluster/health/member-cache';
 import { createObserver, type Observer } from '../modules/cluster/health/observer';
 import { createPendingWorkService } from '../modules/cluster/health/pending-work';
 import { withMemberNames } from '../modules/cluster/membership/member-names';
-import { withClusterSettings } from '../modules/cluster/settings/follower';
-import type { SavedSettings } from '../modules/cluster/settings/store';
 import type { SupervisorState } from '../modules/cluster/supervisor/etcd-supervisor';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
@@ -37,6 +35,8 @@ import {
 import { createBackupMonitor, createCorruptSnapshotCache } from '../modules/cluster-backups/snapshots/backup-monitor';
 import { createSnapshotAccess } from '../modules/cluster-backups/snapshots/context';
 import { type BackupMemory, createReplicaBackupPolicy } from '../modules/cluster-backups/snapshots/effective-policy';
+import { withClusterSettings } from '../modules/settings/follower';
+import type { SavedSettings } from '../modules/settings/store';
 import { createAuditLog } from '../platform/audit/audit-log';
 import type { ServiceContext } from '../platform/context';
 import { type ReplicaSpace, startDatabaseSpace } from '../platform/database-space';

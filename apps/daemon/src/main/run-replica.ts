@@ -28,7 +28,6 @@ import { describeFence, type Fence, readFence } from '../modules/cluster/corrupt
 import { type CachedMember, readMemberCache } from '../modules/cluster/health/member-cache';
 import { createJoinFailureHandler, type JoinFailureHandler } from '../modules/cluster/join/failed-join';
 import { readJoinerState } from '../modules/cluster/join/joiner-state';
-import { readSavedSettings } from '../modules/cluster/settings/store';
 import { hasWriteAheadLog } from '../modules/cluster/supervisor/boot-facts';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
@@ -45,6 +44,7 @@ import type { Journal } from '../modules/cluster-backups/restore/journal';
 import { describeRunningRestore, isSwitchingData } from '../modules/cluster-backups/restore/journal-status';
 import { openJournalAndResumeRestore } from '../modules/cluster-backups/restore/service';
 import { readBackupMemory } from '../modules/cluster-backups/snapshots/effective-policy';
+import { readSavedSettings } from '../modules/settings/store';
 import type { ServiceContext } from '../platform/context';
 import { requireDataVolumeMounted } from './data-volume';
 import { isUnchangedSinceCleanShutdown, recordCleanShutdown } from './etcd-data-stamp';

@@ -1,7 +1,7 @@
 /**
  * Decides which HA lease a replica grants, and which lease it must assume that nodes hold, while `node.lease` changes.
  * The invariant is that no replica grants more than any other replica's `longestMs`. The daemon's
- * `modules/cluster/settings/DESIGN.md` has the argument.
+ * `modules/settings/DESIGN.md` has the argument.
  */
 
 /** All values are in milliseconds. */

@@ -25,7 +25,6 @@ import { reportPeerConnections } from './membership/disconnect-removed-members';
 import { createMembershipService } from './membership/service';
 import { createClusterView } from './membership/view';
 import { createMetricsService } from './metrics/service';
-import { createSettingsService } from './settings/service';
 import type { EtcdSupervisor, SupervisorState } from './supervisor/etcd-supervisor';
 import { classifyEtcdExit, getCrashLoopError, getEtcdPid } from './supervisor/supervisor-state';
 import type { SuspensionService } from './suspension/suspension';
@@ -37,7 +36,6 @@ type JoinDeps = Parameters<typeof createJoinService>[1];
 export type ClusterContext = ContextOf<
   | typeof checkReadiness
   | typeof createMetricsService
-  | typeof createSettingsService
   | typeof startPendingWorkLoops
   | typeof createVirtualIpService
   | typeof createAlertsService
@@ -184,7 +182,7 @@ export const createClusterReplicaApi = (
 };
 export type ClusterReplicaApi = ReturnType<typeof createClusterReplicaApi>;
 
-type StartDeps = Pick<ClusterDeps, 'host' | 'isStopping'> & {
+type StartDeps = Pick<ClusterDeps, 'isStopping'> & {
   /** Returns the Prometheus metrics of higher modules. */
   readonly moduleMetrics: () => Promise<string>;
   readonly parsing: Parsing;
@@ -239,7 +237,6 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
       adopt: join.adopt,
       recoveryKit: certs.kits,
       rejoins: membership.rejoins,
-      settings: createSettingsService(context, deps.host),
       tokens: join.tokens,
     },
   };

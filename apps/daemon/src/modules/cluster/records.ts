@@ -1,5 +1,4 @@
 import { DutiesSchema } from '@quorate/core/cluster/duties';
-import { SettingsRecordSchema } from '@quorate/core/config/cluster-settings';
 import { JoinRecordSchema } from '@quorate/core/join/join-record';
 import { RejoinRecordSchema } from '@quorate/core/join/rejoin';
 import { SuspensionRecordSchema } from '@quorate/core/suspension/lineage';
@@ -23,7 +22,6 @@ export const clusterRecords = {
   'acme/settings': acmeSettingsCodec.decode,
   'acme/state': acmeStateCodec.decode,
   'acme/uploaded': uploadedCodec.decode,
-  'settings/cluster': createDecoder(SettingsRecordSchema),
   'suspension/state': createDecoder(SuspensionRecordSchema),
   replicas: createDecoder(ReplicaRecordSchema),
   duties: createDecoder(DutiesSchema),

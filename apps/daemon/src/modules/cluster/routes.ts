@@ -8,7 +8,6 @@ import type { Readiness } from './health/readiness';
 import { hostRouter } from './join/host-router';
 import { joinTokensRouter } from './join/tokens-router';
 import { clusterRouter } from './router';
-import { settingsRouter } from './settings/router';
 import { setupRouter } from './setup/router';
 import type { VirtualIpService } from './virtual-ip/service';
 
@@ -29,7 +28,6 @@ export const clusterRoutes = {
   acme: acmeRouter,
   uploadedCertificate: uploadedCertificateRouter,
   ca: caRouter,
-  settings: settingsRouter,
   database: databaseRouter,
   recoveryKit: recoveryKitRouter,
   alerts: alertsRouter,

@@ -15,9 +15,9 @@ import { credentialsCodec } from '../../access/definitions/user';
 import { totpEncryptionContext } from '../../access/sessions/two-factor-codes';
 import { scheduleCodec } from '../../jobs/schedules/store';
 import { payloadContext } from '../../jobs/store/payload-vault';
+import { settingsCodec } from '../../settings/store';
 import { channelContext } from '../alerts/channels';
 import { CHANNELS, channelCodec } from '../alerts/store';
-import { settingsCodec } from '../settings/store';
 import { ACME_CONTEXTS, acmeSettingsCodec, acmeStateCodec, uploadedCodec } from './acme/store';
 
 /** Returns the secret encrypted with the new key, or the same text if the secret is to be left as it is. */

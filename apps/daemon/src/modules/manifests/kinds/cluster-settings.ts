@@ -12,8 +12,8 @@ import {
 } from '@quorate/core/config/cluster-settings';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { parseSettingValues } from '../../../config/apply-settings';
-import { planSettingsUpdate, type SettingsContent } from '../../cluster/settings/plan-update';
-import { createSettingsStore } from '../../cluster/settings/store';
+import { planSettingsUpdate, type SettingsContent } from '../../settings/plan-update';
+import { createSettingsStore } from '../../settings/store';
 import type { Described, KindHandler, PlanContext, ResourceChange } from '../kind-handler';
 
 type Spec = ManifestSpec<'ClusterSettings'>;

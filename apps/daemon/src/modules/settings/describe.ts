@@ -7,7 +7,7 @@ import {
   type SettingsRecord,
 } from '@quorate/core/config/cluster-settings';
 import type { SettingsProblems } from '@quorate/core/health/health-view';
-import { listConfigKeys } from '../../../config/config-keys';
+import { listConfigKeys } from '../../config/config-keys';
 import type { SettingsReport } from './store';
 
 /** Hosts can have different interfaces, and can read the client secret and the CA from files instead. */

@@ -1,13 +1,13 @@
 import type { SettingsOutput } from '@quorate/core/api/settings';
 import { QUORATE_VERSION } from '@quorate/core/version';
-import { describeSettings } from '../../../config/describe-settings';
-import type { ServiceContext } from '../../../platform/context';
+import { describeSettings } from '../../config/describe-settings';
+import type { ServiceContext } from '../../platform/context';
 import { createSettingsEditor, type EditorContext } from './editor';
 
 export type SettingsService = ReturnType<typeof createSettingsEditor> & { readonly show: () => SettingsOutput };
 
 type SettingsContext = EditorContext & Pick<ServiceContext, 'paths' | 'self'> & Pick<SettingsOutput, 'configFile'>;
-type Installation = Pick<SettingsOutput, 'timers'> & { readonly etcdVersion: string };
+export type Installation = Pick<SettingsOutput, 'timers'> & { readonly etcdVersion: string };
 
 /**
  * Creates the service that edits the cluster settings, and reports this replica's effective configuration, versions and

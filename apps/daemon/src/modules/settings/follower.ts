@@ -16,13 +16,13 @@ import type { SettingsProblems } from '@quorate/core/health/health-view';
 import { type LeaseLimits, planLeaseLimits } from '@quorate/core/vms/lease-limits';
 import { runLoop } from '@quorate/kit/loop';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import { applySettings, findOverrides, type SettingProblem } from '../../../config/apply-settings';
-import type { ConfigOrigin } from '../../../config/config-problem';
-import { redactConfig } from '../../../config/redact-config';
-import { getAt } from '../../../config/tree';
-import type { ServiceContext } from '../../../platform/context';
-import { keys } from '../../../platform/store/keys';
-import { watchForWakeUps } from '../../../platform/store/wake-watch';
+import { applySettings, findOverrides, type SettingProblem } from '../../config/apply-settings';
+import type { ConfigOrigin } from '../../config/config-problem';
+import { redactConfig } from '../../config/redact-config';
+import { getAt } from '../../config/tree';
+import type { ServiceContext } from '../../platform/context';
+import { keys } from '../../platform/store/keys';
+import { watchForWakeUps } from '../../platform/store/wake-watch';
 import { findSettingsProblems } from './describe';
 import {
   createSettingsStore,

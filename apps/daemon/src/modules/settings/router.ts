@@ -2,11 +2,11 @@
 
 import { ClusterSettingsSchema, UpdateSettingsInputSchema } from '@quorate/core/api/cluster-settings';
 import { SettingsOutputSchema } from '@quorate/core/api/settings';
-import { t } from '../../../platform/rpc/init';
-import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import { t } from '../../platform/rpc/init';
+import { adminProcedure, toMutationContext, viewerProcedure } from '../../platform/rpc/procedures';
 import type { SettingsService } from './service';
 
-declare module '../../../platform/rpc/services' {
+declare module '../../platform/rpc/services' {
   interface ApiServices {
     readonly settings: SettingsService;
   }

@@ -5,10 +5,10 @@ import { tryParseJson } from '@quorate/core/text/json';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import * as z from 'zod';
-import { confirmedRead } from '../../../platform/store/confirmed-read';
-import { keys, keysForKind } from '../../../platform/store/keys';
-import { createCodec, tryDecode } from '../../../platform/store/records';
-import { commit } from '../../../platform/store/txn';
+import { confirmedRead } from '../../platform/store/confirmed-read';
+import { keys, keysForKind } from '../../platform/store/keys';
+import { createCodec, tryDecode } from '../../platform/store/records';
+import { commit } from '../../platform/store/txn';
 
 const REPORTS = keysForKind('settings/reports');
 export const settingsCodec = createCodec(SettingsRecordSchema);

@@ -13,8 +13,8 @@ import {
 } from '@quorate/core/config/cluster-settings';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
-import { checkSettings, parseSettingValues, type SettingProblem } from '../../../config/apply-settings';
-import type { Actor } from '../../../platform/rpc/actor';
+import { checkSettings, parseSettingValues, type SettingProblem } from '../../config/apply-settings';
+import type { Actor } from '../../platform/rpc/actor';
 
 export type SettingsContent = Pick<SettingsRecord, 'values' | 'secrets'>;
 type PlanDeps = { readonly actor: Pick<Actor, 'name' | 'scopes'>; readonly clusterKey: () => ClusterKey | null };
