@@ -1,12 +1,10 @@
-// Checks that the repository paths in Markdown files exist. The decision records are exempt, because they describe
-// earlier designs.
+// Checks that the repository paths in Markdown files exist.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { readDocuments, stripCodeBlocks } from './documents.mjs';
 import { root } from './paths.mjs';
 
-const HISTORICAL_DOCUMENT = /^docs\/decisions\//;
 const REPOSITORY_PATH = /^(?:apps|packages|scripts|e2e|deploy|docs|integrations)\//;
 /** Matches from the first path segment that contains a wildcard or a placeholder, such as `*.ts` or `<name>`. */
 const VARIABLE_SUFFIX = /[^/]*[*<{…].*$/;
@@ -29,13 +27,11 @@ describe('repository paths in the Markdown documents', () => {
   });
 
   it('all exist', () => {
-    const missing = [...readDocuments()]
-      .filter(([document]) => !HISTORICAL_DOCUMENT.test(document))
-      .flatMap(([document, markdown]) =>
-        findRepositoryPaths(markdown)
-          .filter((path) => !existsSync(join(root, path)))
-          .map((path) => `${document}: ${path}`),
-      );
+    const missing = [...readDocuments()].flatMap(([document, markdown]) =>
+      findRepositoryPaths(markdown)
+        .filter((path) => !existsSync(join(root, path)))
+        .map((path) => `${document}: ${path}`),
+    );
     expect(missing).toEqual([]);
   });
 });
