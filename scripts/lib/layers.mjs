@@ -24,6 +24,7 @@ const WORKSPACES = {
       'modules/access',
       'modules/jobs',
       'modules/settings',
+      'modules/certificates',
       'modules/cluster',
       'modules/data',
       'modules/cluster-backups',

@@ -1,5 +1,6 @@
 /** The interfaces that the replica listener and the admin socket serve in addition to `ApiServices`. */
 
+import type { CertificatesReplicaApi } from '../modules/certificates/module';
 import type { AddressesService } from '../modules/cluster/addresses/service';
 import type { ClusterReplicaApi } from '../modules/cluster/module';
 import type { BackupReplicaApi } from '../modules/cluster-backups/module';
@@ -10,7 +11,11 @@ import type { HostsReplicaApi } from '../modules/hosts/module';
 import type { NodesService } from '../modules/nodes/service';
 
 /** The operations that joining hosts and other replicas call on the replica listener. */
-export type ReplicaPort = ClusterReplicaApi & DataReplicaApi & BackupReplicaApi & HostsReplicaApi;
+export type ReplicaPort = CertificatesReplicaApi &
+  ClusterReplicaApi &
+  DataReplicaApi &
+  BackupReplicaApi &
+  HostsReplicaApi;
 /** The operations that nodes call on the replica listener. */
 export type NodesPort = NodesService['endpoints'];
 /** The operations that replicas call on each other during a cluster restore. */

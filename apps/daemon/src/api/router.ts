@@ -4,6 +4,7 @@
  */
 
 import { accessRoutes } from '../modules/access/routes';
+import { certificatesRoutes } from '../modules/certificates/routes';
 import { clusterRoutes } from '../modules/cluster/routes';
 import { backupRoutes } from '../modules/cluster-backups/routes';
 import { dataRoutes } from '../modules/data/routes';
@@ -26,6 +27,7 @@ import { listProcedures, type ProcedureDeclaration } from '../platform/rpc/intro
 const routes = {
   ...accessRoutes,
   ...clusterRoutes,
+  ...certificatesRoutes,
   ...settingsRoutes,
   ...platformRoutes,
   ...jobsRoutes,

@@ -22,7 +22,7 @@ import * as z from 'zod';
 import { type PublicRow, publicRows, type ReplicaRow, replicaRows } from '../api/access-matrix';
 import { REPLICA_RULES } from '../api/replica-access';
 import { idleReplicaServer } from '../api/testing/idle-replica-server';
-import { createRevocationsStore } from '../modules/cluster/certificates/revocations-store';
+import { createRevocationsStore } from '../modules/certificates/revocations-store';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const ADDRESS = '127.0.88.61';

@@ -14,7 +14,7 @@ import { createStandbyTransport } from '@quorate/etcd/standby-transport';
 import { systemClock } from '@quorate/kit/clock';
 import type { Closer } from '@quorate/kit/closer';
 import { createClusterClock } from '@quorate/kit/cluster-clock';
-import { createCaStore } from '../modules/cluster/certificates/ca-store';
+import { createCaStore } from '../modules/certificates/ca-store';
 import { createExposition } from '../modules/cluster/metrics/exposition';
 import { createSampler, timeWrites } from '../modules/cluster/metrics/sampler';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';

@@ -13,8 +13,8 @@ import type { LocalPort, NodesPort, RecoveryReplicaPort, ReplicaPort, RestoreRep
 import type { PeerCheck } from '../api/replica-access';
 import type { LifecyclePorts } from '../api/replica-lifecycle-routes';
 import { createReplicaServer } from '../api/replica-server';
+import { type PublicTls, readServerCertificate } from '../modules/certificates/public-tls';
 import type { AddressesService } from '../modules/cluster/addresses/service';
-import { type PublicTls, readServerCertificate } from '../modules/cluster/certificates/public-tls';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
 import { parseListenAddress } from '../modules/cluster/supervisor/urls';
 import { isUnfinalized } from '../modules/cluster-backups/restore/journal-status';

@@ -8,6 +8,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { canServePackage } from '../api/install-routes';
 import type { ReplicaPort } from '../api/ports';
 import { secretFieldsByProcedure } from '../api/secret-fields';
+import { openCertificatesModule, startCertificatesModule } from '../modules/certificates/module';
 import type { AddressesService } from '../modules/cluster/addresses/service';
 import { createClusterReplicaApi, openClusterModule, startClusterModule } from '../modules/cluster/module';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
@@ -59,10 +60,11 @@ type OpenDeps = {
   readonly wakeMembership: () => void;
 };
 
-/** Creates the parts of the cluster, backup and data modules that must work without quorum. */
+/** Creates the parts of the modules that must work without quorum. */
 export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
   const { config, paths, signal } = context;
   const { host, supervisor, runLog } = deps;
+  const certificates = openCertificatesModule(context, { kitStorage: createKitStorageReader(context) });
   const cluster = openClusterModule(context, {
     ...deps,
     requireCompatibleEtcd: () => requireCompatibleEtcd({ ...context, readVersion: host.readVersion }),
@@ -77,7 +79,7 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
     loadHistoryProgram: () => context.readProgram('history'),
     canServeInstaller: () => canServePackage(context.programDir),
     mayRestart: () => requireRestartable(paths, systemClock.now()),
-    kitStorage: createKitStorageReader(context),
+    certificates,
   });
   const backup = openBackupModule(context, {
     runLog,
@@ -97,7 +99,7 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
     isRestoring: backup.restore.isInProgress,
     findImagesUsing: (file, callSignal) => imagesUsingFile(context.resources, file, callSignal),
   });
-  return { cluster, backup, data };
+  return { certificates, cluster, backup, data };
 };
 /** The modules that `openModules` creates. */
 export type Modules = ReturnType<typeof openModules>;
@@ -105,10 +107,14 @@ export type Modules = ReturnType<typeof openModules>;
 /** Returns the handlers that the replica listener serves. */
 export const createReplicaApi = (
   context: ReplicaContext,
-  { cluster, data, backup }: Modules,
-  addresses: Pick<AddressesService, 'handleAnnouncement'>,
+  { certificates, cluster, data, backup }: Modules,
+  { handleAnnouncement }: Pick<AddressesService, 'handleAnnouncement'>,
 ): ReplicaPort => ({
-  ...createClusterReplicaApi(context, cluster, addresses),
+  ...certificates.replicaApi,
+  ...createClusterReplicaApi(context, cluster, {
+    handleAnnouncement,
+    requireNoRotation: certificates.ca.requireNoRotation,
+  }),
   ...data.replicaApi,
   ...backup.replicaApi,
   ...createHostsReplicaApi(context),
@@ -129,7 +135,7 @@ export const startModules = (
     queue,
     validateRecord,
     readKitStatus: async (signal) => {
-      const kit = (await modules.cluster.certs.kits.state(signal)).problem;
+      const kit = (await modules.certificates.kits.state(signal)).problem;
       return { kit, hasSharedRepository: kit !== null && hasSharedRepository(context.resources) };
     },
     listVmsRestoringFrom: (location, signal) => listVmsRestoringFrom(context.resources, location, signal),
@@ -138,6 +144,7 @@ export const startModules = (
   const loadProgram = () => context.readProgram('parser');
   const parsing = createParsing({ clock: context.clock, signal: context.signal, cpu, loadProgram });
   const guests = startGuestModules(context, {
+    certificates: modules.certificates,
     cluster: modules.cluster,
     data: modules.data,
     backup,
@@ -146,7 +153,6 @@ export const startModules = (
     startRepositoryThread,
   });
   const cluster = startClusterModule(context, modules.cluster, {
-    parsing,
     isStopping,
     moduleMetrics: async (): Promise<string> =>
       (await Promise.all([guests.metricsText(), platform.metricsText()])).join(''),
@@ -169,6 +175,7 @@ export const startModules = (
     ...context.access,
     ...jobs.services,
     ...startSettingsModule(context, host).services,
+    ...startCertificatesModule(context, modules.certificates, { parsing }).services,
     ...cluster.services,
     ...data.services,
     ...backup.services,
@@ -180,7 +187,7 @@ export const startModules = (
   };
 };
 
-type GuestModulesDeps = Pick<Modules, 'cluster' | 'data'> &
+type GuestModulesDeps = Pick<Modules, 'certificates' | 'cluster' | 'data'> &
   Pick<RunOptions, 'startRepositoryThread'> & {
     readonly backup: ReturnType<typeof startBackupModule>;
     readonly jobs: JobsModule;
@@ -196,7 +203,7 @@ const startGuestModules = (context: ReplicaContext, { backup, ...given }: GuestM
   };
   const findUnmanagedReader = (id: string): string | undefined => vms.findUnmanagedReader(id);
 
-  const nodes = startNodesModule(context, given.cluster);
+  const nodes = startNodesModule(context, given);
   const base = { ...given, nodes, queue: given.jobs.queue, snapshots: backup.snapshots, storageGuards };
   const storage = startStorageModule(context, base);
   const monitoring = startMonitoringModule(context, { ...base, storage });

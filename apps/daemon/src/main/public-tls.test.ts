@@ -13,7 +13,7 @@ import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import { openssl } from '@quorate/pki/testing/openssl';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { createPublicServer } from '../api/http-server';
-import { loadPublicTls } from '../modules/cluster/certificates/public-tls';
+import { loadPublicTls } from '../modules/certificates/public-tls';
 
 let directory: string;
 const cleanups: (() => unknown)[] = [];

@@ -1,6 +1,7 @@
 // Combines the record decoders of all modules. Backup verification and the backup browser use them to validate records.
 
 import { accessRecords } from '../modules/access/records';
+import { certificatesRecords } from '../modules/certificates/records';
 import { clusterRecords } from '../modules/cluster/records';
 import { backupRecords } from '../modules/cluster-backups/records';
 import { dataRecords } from '../modules/data/records';
@@ -23,6 +24,7 @@ export const validateRecord = createRecordCheck({
   ...jobsRecords,
   ...clusterRecords,
   ...settingsRecords,
+  ...certificatesRecords,
   ...dataRecords,
   ...backupRecords,
   ...resourcesRecords,

@@ -22,7 +22,7 @@ import { readUserText } from '@quorate/kit/user-file';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { readTrust } from '@quorate/pki/ca-trust';
 import type { ReplicaPaths } from '../config/paths';
-import { openReplicaClient } from '../modules/cluster/certificates/keyring';
+import { openReplicaClient } from '../modules/certificates/keyring';
 import { type CachedMember, readMemberCache } from '../modules/cluster/health/member-cache';
 import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
 import { getPkiDir } from '../modules/cluster/supervisor/prepare-member';

@@ -17,7 +17,7 @@ import { acquireLock } from '@quorate/kit/file-lock';
 import { chooseSetAsideFolder, setAside } from '@quorate/kit/set-aside';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { readTrust } from '@quorate/pki/ca-trust';
-import { openReplicaClient } from '../modules/cluster/certificates/keyring';
+import { openReplicaClient } from '../modules/certificates/keyring';
 import { readMemberCache } from '../modules/cluster/health/member-cache';
 import { readJoinerState, removeJoinerState } from '../modules/cluster/join/joiner-state';
 import { saveRejoinTicket } from '../modules/cluster/join/rejoin-ticket';

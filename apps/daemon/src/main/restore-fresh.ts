@@ -22,7 +22,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { listKeyIds, parseClusterKey, readClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
 import { checkKit } from '@quorate/pki/recovery-kit';
-import { createRecoveryKitStore } from '../modules/cluster/certificates/recovery-kit-store';
+import { createRecoveryKitStore } from '../modules/certificates/recovery-kit-store';
 import { readMemberCache } from '../modules/cluster/health/member-cache';
 import {
   checkRestoreTarget,

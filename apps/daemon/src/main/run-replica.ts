@@ -23,7 +23,7 @@ import { createCloser } from '@quorate/kit/closer';
 import { ensureDataDir } from '@quorate/kit/data-dir';
 import { acquireLock } from '@quorate/kit/file-lock';
 import { lazy } from '@quorate/kit/lazy';
-import { loadPublicTls, type PublicTls } from '../modules/cluster/certificates/public-tls';
+import { loadPublicTls, type PublicTls } from '../modules/certificates/public-tls';
 import { describeFence, type Fence, readFence } from '../modules/cluster/corruption/fence';
 import { type CachedMember, readMemberCache } from '../modules/cluster/health/member-cache';
 import { createJoinFailureHandler, type JoinFailureHandler } from '../modules/cluster/join/failed-join';

@@ -1,6 +1,6 @@
 import type { TcpServer } from '../api/http/tcp-server';
+import type { PublicTls } from '../modules/certificates/public-tls';
 import type { startAddressesService } from '../modules/cluster/addresses/service';
-import type { PublicTls } from '../modules/cluster/certificates/public-tls';
 import type { Fence } from '../modules/cluster/corruption/fence';
 import type { JoinFailureHandler } from '../modules/cluster/join/failed-join';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';

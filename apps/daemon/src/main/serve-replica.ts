@@ -12,9 +12,9 @@ import { warnAndContinue } from '@quorate/kit/failure-log';
 import { type Loop, runLoop } from '@quorate/kit/loop';
 import { ensureLeaves } from '@quorate/pki/leaf-files';
 import { leafHosts } from '@quorate/pki/leaf-hosts';
+import { recordRenewalEvent } from '../modules/certificates/certificates';
+import { watchRevocations } from '../modules/certificates/revocations-store';
 import { startAddressesService } from '../modules/cluster/addresses/service';
-import { recordRenewalEvent } from '../modules/cluster/certificates/certificates';
-import { watchRevocations } from '../modules/cluster/certificates/revocations-store';
 import { disconnectFormerMembers } from '../modules/cluster/membership/disconnect-removed-members';
 import { publishCertificateSerials, writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { watchDepartures } from '../modules/cluster/membership/service';
@@ -129,7 +129,7 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
       logger,
       run: modules.cluster.membership.reconcile,
     });
-    await beginServing(deps, modules.cluster);
+    await beginServing(deps, modules);
     void watchDepartures(context, wakeMembership);
     await stopped;
   } finally {
@@ -147,10 +147,8 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
 };
 
 /** Starts the background work of a serving replica, and reports that the replica is ready. */
-const beginServing = async (
-  deps: ServeDeps,
-  { active, alerts, certs, corruption, duties }: Modules['cluster'],
-): Promise<void> => {
+const beginServing = async (deps: ServeDeps, { certificates, cluster }: Modules): Promise<void> => {
+  const { active, alerts, corruption, duties } = cluster;
   const { context, runLog } = deps;
   const { logger, signal } = context;
   const createStatusUpdater = (callSignal: AbortSignal) =>
@@ -169,7 +167,7 @@ const beginServing = async (
   duties.startLeadershipLoop();
   active.start(() => renewCertificates(deps));
   alerts.watch();
-  certs.follow(() => renewCertificates(deps));
+  certificates.follow(() => renewCertificates(deps));
   context.setServing();
   runLog.step('ready');
   await recordDataVolume(context).catch(

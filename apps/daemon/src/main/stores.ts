@@ -1,4 +1,5 @@
 import type { EtcdClient } from '@quorate/etcd/api';
+import { createCertificateStores } from '../modules/certificates/stores';
 import { createClusterStores } from '../modules/cluster/stores';
 import { createBackupStores } from '../modules/cluster-backups/stores';
 import { createJobsStores } from '../modules/jobs/stores';
@@ -10,6 +11,7 @@ export const createStores = (etcd: EtcdClient) => {
   return {
     ...platform,
     ...createJobsStores(etcd),
+    ...createCertificateStores(etcd),
     ...createClusterStores(etcd, platform),
     ...createBackupStores(etcd),
   };

@@ -21,6 +21,9 @@ export type ChannelRecord = z.infer<typeof ChannelRecordSchema>;
 export const ChannelTargetSchema = z.object({ url: z.string(), secret: z.string().nullable() });
 export type ChannelTarget = z.infer<typeof ChannelTargetSchema>;
 
+/** Returns the encryption context for the URL and the secret of a channel. */
+export const channelContext = (name: string): string => `alert channel/${name}`;
+
 /** The stored record of a mute, which suppresses alerts for a health check. A null `subject` matches all subjects. */
 // @stored etcd/alerts/mutes
 export const MuteRecordSchema = z.object({

@@ -3,11 +3,9 @@ import { databaseFilePath, readEtcdData } from '@quorate/etcd/etcd-data';
 import { memoizeByFile } from '@quorate/kit/file-stamp';
 import type { AuditLog } from '../../platform/audit/audit-log';
 import type { ContextOf } from '../../platform/context';
-import type { Parsing } from '../../platform/parsing/service';
+import type { CertificatesModule } from '../certificates/module';
 import type { AddressesService } from './addresses/service';
 import { createAlertsService } from './alerts/service';
-import { createUploadService } from './certificates/acme/upload';
-import { createCertificatesService } from './certificates/service';
 import { createCorruptionService } from './corruption/service';
 import { defineCompactJob } from './database/jobs/maintenance-compact';
 import { defineDefragmentJob } from './database/jobs/maintenance-defragment';
@@ -39,7 +37,6 @@ export type ClusterContext = ContextOf<
   | typeof startPendingWorkLoops
   | typeof createVirtualIpService
   | typeof createAlertsService
-  | typeof createCertificatesService
   | typeof createCorruptionService
   | typeof createDiagnosticsService
   | typeof createDutiesService
@@ -70,7 +67,7 @@ type ClusterDeps = Pick<JoinDeps, 'canServeInstaller' | 'wakeMembership'> & {
   readonly wakeObserver: () => void;
   readonly mayRestart: UpgradeDeps['mayRestart'];
   readonly requireCompatibleEtcd: UpgradeDeps['requireCompatibleEtcd'];
-  readonly kitStorage: Parameters<typeof createCertificatesService>[1];
+  readonly certificates: Pick<CertificatesModule, 'listLocal'>;
   readonly loadHistoryProgram: Parameters<typeof startHistoryService>[1];
 };
 
@@ -80,7 +77,6 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
   const { isStopping, supervisor, mayRestart, restartLocalEtcd, wakeMembership, wakeObserver: onChange } = deps;
   const { etcdVersion, timers } = deps.host;
   const upgrades = createUpgradeService(context, deps);
-  const certs = createCertificatesService(context, deps.kitStorage);
   const maintenance = createMaintenanceService(context, {
     appendAudit: (record, write) => auditLog.append(record, undefined, write),
     etcdProcess: supervisor.process,
@@ -93,7 +89,7 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
     timers,
     view: context.observer.view,
     statusSources: {
-      certificates: certs.listLocal,
+      certificates: deps.certificates.listLocal,
       disks: context.disks.now,
       etcdData: () => etcdData(databaseFilePath(paths.etcdDataDir)),
       getEtcdFailure: () => getCrashLoopError(keeperState()),
@@ -129,7 +125,6 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
   return {
     active: createVirtualIpService(context),
     alerts: createAlertsService(context),
-    certs,
     corruption,
     diagnostics: createDiagnosticsService(context, { logTail: context.logTail, etcdProcess: supervisor.process }),
     duties,
@@ -142,14 +137,16 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
 };
 export type ClusterModule = ReturnType<typeof openClusterModule>;
 
+type ReplicaApiDeps = Pick<AddressesService, 'handleAnnouncement'> &
+  Pick<CertificatesModule['ca'], 'requireNoRotation'>;
+
 /** Returns the handlers for the requests of other replicas and of joining hosts. */
 export const createClusterReplicaApi = (
   context: ClusterContext,
   cluster: ClusterModule,
-  { handleAnnouncement }: Pick<AddressesService, 'handleAnnouncement'>,
+  { handleAnnouncement, requireNoRotation }: ReplicaApiDeps,
 ) => {
-  const { certs, corruption, duties, join, maintenance, membership, upgrades } = cluster;
-  const { requireNoRotation, findSuccessor, getKeyForPeer } = certs.ca;
+  const { corruption, duties, join, maintenance, membership, upgrades } = cluster;
   return {
     ...join.peers,
     // Reject joins during a CA rotation, because a joining host receives only one CA to trust.
@@ -162,7 +159,6 @@ export const createClusterReplicaApi = (
       return join.peers.commit(...args);
     },
     ...corruption.peers,
-    caSuccessor: findSuccessor,
     defragment: maintenance.defragment,
     fitness: duties.fitness,
     handOver: membership.handOver,
@@ -173,7 +169,6 @@ export const createClusterReplicaApi = (
     rejoin: membership.rejoins.handleRequest,
     restart: duties.handleRestartRequest,
     releaseActive: cluster.active.releaseForPeer,
-    rotationKey: getKeyForPeer,
     history: cluster.history.handleRequest,
     tunnel: membership.openStandbyTunnel,
     vitals: cluster.diagnostics.localHostStats,
@@ -185,7 +180,6 @@ export type ClusterReplicaApi = ReturnType<typeof createClusterReplicaApi>;
 type StartDeps = Pick<ClusterDeps, 'isStopping'> & {
   /** Returns the Prometheus metrics of higher modules. */
   readonly moduleMetrics: () => Promise<string>;
-  readonly parsing: Parsing;
   readonly listHostedVms: HostChecksDeps['listHostedVms'];
   readonly listFilesOnlyOn: HostChecksDeps['listFilesOnlyOn'];
   readonly storageGuards: HostChecksDeps['storageGuards'];
@@ -194,7 +188,7 @@ type StartDeps = Pick<ClusterDeps, 'isStopping'> & {
 /** Starts the module's background loops, and returns its job kinds and API services. */
 export const startClusterModule = (context: ClusterContext, cluster: ClusterModule, deps: StartDeps) => {
   const { etcd, observer } = context;
-  const { active, certs, corruption, join, maintenance, membership } = cluster;
+  const { active, corruption, join, maintenance, membership } = cluster;
   startPendingWorkLoops(context);
   maintenance.startAutoDefragment();
   const { rebootSafe, requireNoHaVms, requireNoStorage } = createHostChecks(context, { ...deps, ...cluster.duties });
@@ -212,11 +206,7 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
     jobKinds: [defineCompactJob({ etcd }), defineDefragmentJob(maintenance.startOperation)],
     services: {
       active,
-      acme: certs.acme,
       alerts: cluster.alerts,
-      ca: certs.ca,
-      certificates: certs,
-      uploadedCertificate: createUploadService(context, deps.parsing),
       cluster: {
         ...membership,
         ...createClusterView(observer),
@@ -235,7 +225,6 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
       host: join.host,
       metrics: createMetricsService(context, deps.moduleMetrics),
       adopt: join.adopt,
-      recoveryKit: certs.kits,
       rejoins: membership.rejoins,
       tokens: join.tokens,
     },

@@ -4,24 +4,12 @@ import { RejoinRecordSchema } from '@quorate/core/join/rejoin';
 import { SuspensionRecordSchema } from '@quorate/core/suspension/lineage';
 import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
 import { channelCodec } from './alerts/store';
-import { acmeSettingsCodec, acmeStateCodec, uploadedCodec } from './certificates/acme/store';
-import { CaRecordSchema } from './certificates/ca-store';
-import { ClusterKeyRecordSchema } from './certificates/cluster-key-store';
-import { RecoveryKitRecordSchema } from './certificates/recovery-kit-store';
-import { RevocationSchema } from './certificates/revocations-store';
 import { CorruptMemberRecordSchema } from './corruption/store';
 import { ReplicaRecordSchema } from './definitions/replica';
 import { JoinTokenRecordSchema } from './join/tokens-store';
 
 /** The decoders of the records that the cluster module stores, by record kind. */
 export const clusterRecords = {
-  ca: createDecoder(CaRecordSchema),
-  'cluster-key': createDecoder(ClusterKeyRecordSchema),
-  'revoked-certificates': createDecoder(RevocationSchema),
-  'recovery-kit': createDecoder(RecoveryKitRecordSchema),
-  'acme/settings': acmeSettingsCodec.decode,
-  'acme/state': acmeStateCodec.decode,
-  'acme/uploaded': uploadedCodec.decode,
   'suspension/state': createDecoder(SuspensionRecordSchema),
   replicas: createDecoder(ReplicaRecordSchema),
   duties: createDecoder(DutiesSchema),

@@ -1,7 +1,4 @@
 import { alertsRouter, incidentsRouter } from './alerts/router';
-import { acmeRouter, uploadedCertificateRouter } from './certificates/acme/router';
-import { caRouter, certificatesRouter } from './certificates/ca-router';
-import { recoveryKitRouter } from './certificates/recovery-kit-router';
 import { databaseRouter } from './database/router';
 import { diagnosticsRouter } from './diagnostics/router';
 import type { Readiness } from './health/readiness';
@@ -24,12 +21,7 @@ export const clusterRoutes = {
   host: hostRouter,
   setup: setupRouter,
   joinTokens: joinTokensRouter,
-  certificates: certificatesRouter,
-  acme: acmeRouter,
-  uploadedCertificate: uploadedCertificateRouter,
-  ca: caRouter,
   database: databaseRouter,
-  recoveryKit: recoveryKitRouter,
   alerts: alertsRouter,
   incidents: incidentsRouter,
   diagnostics: diagnosticsRouter,

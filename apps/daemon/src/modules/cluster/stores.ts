@@ -1,9 +1,5 @@
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { PlatformStores } from '../../platform/stores';
-import { createCaStore } from './certificates/ca-store';
-import { createClusterKeyStore } from './certificates/cluster-key-store';
-import { createRecoveryKitStore } from './certificates/recovery-kit-store';
-import { createRevocationsStore } from './certificates/revocations-store';
 import { createMaintenanceStore } from './database/store';
 import { createDutiesStore } from './definitions/duties';
 import { createReplicasStore } from './definitions/replica';
@@ -17,14 +13,10 @@ import { createSuspensionStore } from './suspension/store';
 export const createClusterStores = (etcd: EtcdClient, { events }: PlatformStores) => {
   const tokens = createJoinTokensStore(etcd);
   return {
-    ca: createCaStore(etcd),
-    clusterKey: createClusterKeyStore(etcd),
     duties: createDutiesStore(etcd),
-    revocations: createRevocationsStore(etcd),
     joins: createJoinsStore(etcd, tokens),
     maintenance: createMaintenanceStore(etcd),
     suspension: createSuspensionStore(etcd),
-    recoveryKits: createRecoveryKitStore(etcd),
     rejoins: createRejoinsStore(etcd),
     removals: createRemovalsStore(etcd, events),
     replicas: createReplicasStore(etcd),

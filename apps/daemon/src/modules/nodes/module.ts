@@ -1,12 +1,18 @@
 /** The entry point of the nodes module, which connects the replica to the agents and the host services. */
 import type { ContextOf } from '../../platform/context';
+import type { CertificatesModule } from '../certificates/module';
 import type { ClusterModule } from '../cluster/module';
 import { startNodesService } from './service';
 
-export const startNodesModule = (context: ContextOf<typeof startNodesService>, cluster: ClusterModule) => {
+type NodesDeps = { readonly certificates: CertificatesModule; readonly cluster: ClusterModule };
+
+export const startNodesModule = (
+  context: ContextOf<typeof startNodesService>,
+  { certificates, cluster }: NodesDeps,
+) => {
   const nodes = startNodesService(context, {
     verifyToken: cluster.join.verifyNodeToken,
-    trusted: cluster.certs.ca.trusted,
+    trusted: certificates.ca.trusted,
   });
   return {
     ...nodes,

@@ -16,7 +16,7 @@ import { lazy } from '@quorate/kit/lazy';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import type { Wire } from '@quorate/kit/wire';
 import type { ServiceContext } from '../../platform/context';
-import type { CertificatesService } from '../cluster/certificates/service';
+import type { CertificatesService } from '../certificates/service';
 import { createNodesStore, type NodeRecord, type NodesStore } from '../resources/definitions/node';
 import {
   type AdmissionContext,

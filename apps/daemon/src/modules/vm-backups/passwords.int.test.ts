@@ -4,7 +4,7 @@ import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { createKeyRotationStore } from '../cluster/certificates/key-rotation-store';
+import { createKeyRotationStore } from '../certificates/key-rotation-store';
 import type { CommittingRun } from '../jobs/job-kind';
 import { createRepositoriesStore, type RepositoryRecord } from '../resources/definitions/vm-backup';
 import type { BackupsDeps } from './deps';

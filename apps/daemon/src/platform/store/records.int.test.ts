@@ -4,7 +4,7 @@ import { bytes } from '@quorate/etcd/testing/bytes';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import * as z from 'zod';
-import { createCaStore } from '../../modules/cluster/certificates/ca-store';
+import { createCaStore } from '../../modules/certificates/ca-store';
 import { createReplicasStore, type ReplicaRecord } from '../../modules/cluster/definitions/replica';
 import { keys } from './keys';
 import { createRecords, modifyRecord } from './records';

@@ -12,6 +12,7 @@ import type { ReplicaClient } from '@quorate/host/replica-client';
 import { systemClock } from '@quorate/kit/clock';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import type { ServiceContext } from '../../../platform/context';
+import type { WithCertificateStores } from '../../certificates/stores';
 import type { WithClusterStores } from '../../cluster/stores';
 import { type AuditRecoveryDeps, auditDismissals, auditRecovery } from './audit-recovery';
 import { readLatestOtherGeneration } from './generation-evidence';
@@ -41,6 +42,7 @@ type RecoveryContext = Pick<
   ServiceContext,
   'ca' | 'client' | 'config' | 'events' | 'generation' | 'logger' | 'observer' | 'paths' | 'restart' | 'self' | 'signal'
 > &
+  WithCertificateStores &
   WithClusterStores & { readonly recoveryJournal: RecoveryJournal };
 
 type RecoveryOptions = {

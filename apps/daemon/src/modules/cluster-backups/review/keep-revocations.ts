@@ -8,7 +8,7 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec, tryDecode } from '../../../platform/store/records';
 import { keyToPath, pathToKey } from '../../../platform/store/walk-records';
 import { adminsCodec, getIndexKeys, type UserRecord } from '../../access/definitions/user';
-import { REVOCATION_TTL_MS } from '../../cluster/certificates/revocations-store';
+import { REVOCATION_TTL_MS } from '../../certificates/revocations-store';
 import { getAction, type RecordChange } from './change-list';
 import {
   apiTokenRule,

@@ -18,7 +18,7 @@ import { createClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-ke
 import { createSnapshotKeys } from '@quorate/pki/snapshot-keys';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { validateRecord } from '../../../main/records';
-import { createCaStore } from '../../cluster/certificates/ca-store';
+import { createCaStore } from '../../certificates/ca-store';
 import { listClusterSnapshots } from './backups';
 import { pullCopies } from './pull-copies';
 import { isSignedBy } from './snapshot-dir';

@@ -15,7 +15,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { createClusterKey } from '@quorate/pki/cluster-key';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { validateRecord } from '../../../main/records';
-import { createCaStore } from '../../cluster/certificates/ca-store';
+import { createCaStore } from '../../certificates/ca-store';
 import { signManifest } from './snapshot-dir';
 import { takeSnapshot } from './take-snapshot';
 import { createTestSnapshotStream } from './testing/snapshot-helpers';

@@ -21,7 +21,7 @@ import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import { countFamilies, countKinds, OTHER_FAMILY } from '../../../platform/store/key-families';
 import type { RecordCheck } from '../../../platform/store/record-decoders';
 import { walkRecords } from '../../../platform/store/walk-records';
-import { readCaRecord } from '../../cluster/certificates/ca-store';
+import { readCaRecord } from '../../certificates/ca-store';
 import { readRestoredFacts } from '../../cluster/supervisor/after-restore';
 import type { MountGuard } from './effective-policy';
 import {

@@ -2,14 +2,16 @@
  * Validates the input for an alert channel and converts it to a stored record, in which the URL and the secret are
  * encrypted.
  */
-import { type ChannelRecord, type ChannelTarget, ChannelTargetSchema } from '@quorate/core/alerts/channel';
+import {
+  type ChannelRecord,
+  type ChannelTarget,
+  ChannelTargetSchema,
+  channelContext,
+} from '@quorate/core/alerts/channel';
 import type { PutChannelInput } from '@quorate/core/api/alerts';
 import { AppError } from '@quorate/core/errors/app-error';
 import { tryOrNull } from '@quorate/core/errors/attempt';
 import type { SecretCipher } from '@quorate/pki/secret-cipher';
-
-/** Returns the encryption context for the URL and the secret of a channel. */
-export const channelContext = (name: string): string => `alert channel/${name}`;
 
 /**
  * Decrypts the URL and the secret of a channel.

@@ -21,10 +21,9 @@ import {
 } from '../../../platform/store/records';
 import { type CommitOptions, grantLease } from '../../../platform/store/txn';
 
-export const CHANNELS = keysForKind('alerts/channels');
+const CHANNELS = keysForKind('alerts/channels');
 const MUTES = keysForKind('alerts/mutes');
 const INCIDENTS = keysForKind('alerts/incident-log');
-/** The codec for alert channel records. Key rotation also uses it, to re-encrypt them. */
 export const channelCodec = createCodec(ChannelRecordSchema);
 const muteCodec = createCodec(MuteRecordSchema);
 const incidentCodec = createCodec(IncidentRecordSchema);

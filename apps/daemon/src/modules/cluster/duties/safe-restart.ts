@@ -8,6 +8,7 @@ import { requireVoter } from '@quorate/etcd/require-voter';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
+import type { WithCertificateStores } from '../../certificates/stores';
 import type { WithClusterStores } from '../stores';
 import type { FitnessMeter } from './fitness';
 
@@ -15,6 +16,7 @@ export type SafetyContext = Pick<
   ServiceContext,
   'client' | 'clock' | 'etcd' | 'logger' | 'observer' | 'restart' | 'self'
 > &
+  WithCertificateStores &
   WithClusterStores & { readonly getNetworkFaults: () => readonly NetworkFault[] };
 export type SafetyDeps = {
   readonly fitness: FitnessMeter;

@@ -6,7 +6,7 @@ import type { EtcdStatus } from '@quorate/etcd/api';
 import { withTimeout } from '@quorate/kit/abort';
 import { systemClock } from '@quorate/kit/clock';
 import type { ServiceContext } from '../../../platform/context';
-import type { ClusterStores } from '../stores';
+import type { CertificateStores } from '../../certificates/stores';
 
 export type Readiness = {
   /** Whether the process is alive. It is always true, because a dead process does not respond. */
@@ -37,7 +37,7 @@ type ReadinessContext = Pick<ServiceContext, 'isServing'> & {
   readonly access: { readonly getBlockReason: () => AppError | null };
   readonly etcd: Pick<ServiceContext['etcd'], 'status'>;
   readonly observer: { readonly feed: { readonly get: () => { readonly members: readonly Member[] } } };
-  readonly stores: { readonly ca: Pick<ClusterStores['ca'], 'confirm'> };
+  readonly stores: { readonly ca: Pick<CertificateStores['ca'], 'confirm'> };
 };
 type ReadinessDeps = {
   readonly isStopping: () => boolean;

@@ -4,7 +4,7 @@ import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
-import { buildRevokeOps } from '../certificates/revocations-store';
+import { buildRevokeOps } from '../../certificates/revocations-store';
 import type { JoinTokenRecord, JoinTokensStore } from './tokens-store';
 
 /** A reservation expires after this time, unless a prepare or commit request of the joining host renews it. */

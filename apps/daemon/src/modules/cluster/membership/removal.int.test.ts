@@ -9,7 +9,7 @@ import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createEventsStore } from '../../../platform/events/store';
 import { keys } from '../../../platform/store/keys';
-import { createRevocationsStore } from '../certificates/revocations-store';
+import { createRevocationsStore } from '../../certificates/revocations-store';
 import { createReplicasStore } from '../definitions/replica';
 import { makeJoin } from '../join/testing/join-fixtures';
 import { type FinalizeDeps, finalizeRemovals } from './finalize-removals';

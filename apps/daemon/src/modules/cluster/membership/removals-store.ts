@@ -7,8 +7,8 @@ import { keys } from '../../../platform/store/keys';
 import { createRecords, type ReadOptions, type RecordsEtcd, type Stored } from '../../../platform/store/records';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { type CommitOptions, commit, grantLease } from '../../../platform/store/txn';
-import { buildRevokeMemberOps } from '../certificates/revocations-store';
 import { FORMER_URL_RETENTION_MS } from '../definitions/replica';
+import { buildRevokeMemberOps } from './revoke-member';
 
 /** A removal in progress, with the event to record once the member is gone. */
 // @stored etcd/removals

@@ -15,6 +15,7 @@ import { systemClock } from '@quorate/kit/clock';
 import { nodeSerial } from '@quorate/pki/names';
 import type { PeerIdentity } from '@quorate/pki/types';
 import type { ServiceContext } from '../../../platform/context';
+import type { WithCertificateStores } from '../../certificates/stores';
 import type { JoinTokens } from '../join/tokens';
 import type { WithClusterStores } from '../stores';
 import { finalizeRemovals } from './finalize-removals';
@@ -48,6 +49,7 @@ type MembershipContext = StandbysContext &
     | 'replicaUrls'
     | 'signal'
   > &
+  WithCertificateStores &
   WithClusterStores;
 
 type MembershipServiceDeps = Pick<MembershipDeps, 'onChange' | 'getJoinReport' | 'undoJoin'> & {

@@ -13,8 +13,8 @@ import { keys } from '../../../platform/store/keys';
 import { createCodec } from '../../../platform/store/records';
 import { pathToKey } from '../../../platform/store/walk-records';
 import { credentialsCodec, userCodec } from '../../access/definitions/user';
-import { type CaRecord, CaRecordSchema } from '../certificates/ca-store';
-import { type ClusterKeyRecord, ClusterKeyRecordSchema } from '../certificates/cluster-key-store';
+import { type CaRecord, CaRecordSchema } from '../../certificates/ca-store';
+import { type ClusterKeyRecord, ClusterKeyRecordSchema } from '../../certificates/cluster-key-store';
 import { ReplicaRecordSchema } from '../definitions/replica';
 import { createSuspensionStore } from '../suspension/store';
 

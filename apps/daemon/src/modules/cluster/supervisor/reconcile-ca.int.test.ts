@@ -5,7 +5,7 @@ import { createClusterCa } from '@quorate/pki/ca';
 import type { ClusterCa } from '@quorate/pki/types';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { createCaStore } from '../certificates/ca-store';
+import { createCaStore } from '../../certificates/ca-store';
 import { reconcileCa } from './reconcile-ca';
 
 const NEVER = new AbortController().signal;

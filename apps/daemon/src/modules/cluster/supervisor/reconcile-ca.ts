@@ -2,7 +2,7 @@
 
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ClusterCa } from '@quorate/pki/types';
-import type { CaStore } from '../certificates/ca-store';
+import type { CaStore } from '../../certificates/ca-store';
 
 /** The CA on this host's disk, with the fingerprints of the other CAs that the host knows. */
 export type LocalCa = {

@@ -15,7 +15,7 @@ import {
 } from '@quorate/pki/cluster-key';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
-import { createClusterKeyStore } from '../certificates/cluster-key-store';
+import { createClusterKeyStore } from '../../certificates/cluster-key-store';
 import { reconcileClusterKey } from './reconcile-cluster-key';
 
 const NEVER = new AbortController().signal;

@@ -10,7 +10,7 @@ import {
   saveClusterKey,
   withCurrentKey,
 } from '@quorate/pki/cluster-key';
-import type { ClusterKeyStore } from '../certificates/cluster-key-store';
+import type { ClusterKeyStore } from '../../certificates/cluster-key-store';
 
 export type ReconcileClusterKeyDeps = {
   readonly store: ClusterKeyStore;

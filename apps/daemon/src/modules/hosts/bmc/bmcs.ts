@@ -9,7 +9,7 @@ import { onHoldError } from '../../../platform/restore-hold';
 import { keysForKind } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';
 import { tryDecode } from '../../../platform/store/records';
-import { requireCipher } from '../../cluster/certificates/acme/settings';
+import { requireCipher } from '../../certificates/acme/settings';
 import type { Inventory } from '../inventory/service';
 import { type HostIds, requireSameHardware } from './identify';
 import { type BmcRecord, createBmcStore } from './store';

@@ -14,7 +14,7 @@ import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { requireConditions } from '../../../platform/store/write-conditions';
-import { requireCipher } from '../../cluster/certificates/acme/settings';
+import { requireCipher } from '../../certificates/acme/settings';
 import { findHost } from '../../nodes/host-service/cluster-hosts';
 import type { OperationsDeps } from '../operations/deps';
 import { type Bmcs, type BmcsContext, QUERY_TIMEOUT_MS } from './bmcs';

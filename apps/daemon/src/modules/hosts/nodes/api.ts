@@ -21,7 +21,7 @@ import { requireConsent } from '../../../platform/consent/consent';
 import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
-import { buildRevokeOps } from '../../cluster/certificates/revocations-store';
+import { buildRevokeOps } from '../../certificates/revocations-store';
 import type { NetworksService } from '../../networks/service';
 import { serialForKey } from '../../nodes/admission';
 import { toNodeInfo, toNodeInfoWithTrust } from '../../nodes/info';

@@ -15,7 +15,7 @@ import { vmCalls } from '@quorate/core/vms/vm-calls';
 import type { ServiceContext } from '../../../platform/context';
 import type { PlanWrite } from '../../../platform/resources/resource-store';
 import { commit, type Txn } from '../../../platform/store/txn';
-import { buildRevokeOps } from '../../cluster/certificates/revocations-store';
+import { buildRevokeOps } from '../../certificates/revocations-store';
 import type { JobQueue } from '../../jobs/service';
 import { serialForKey } from '../../nodes/admission';
 import type { NodeRecord, NodesStore } from '../../resources/definitions/node';

@@ -3,6 +3,7 @@
 import { OldNetworkSchema } from '@quorate/core/hosts/network/takeover';
 import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
+import type { WithCertificateStores } from '../../certificates/stores';
 import type { ClusterModule } from '../../cluster/module';
 import type { WithClusterStores } from '../../cluster/stores';
 import type { HostCalls } from '../../nodes/host-service/calls';
@@ -15,7 +16,8 @@ import type { Inventory } from '../inventory/service';
 import type { HostNetworksService } from '../network/service';
 import type { NodeOperations } from '../nodes/service';
 
-export type ReplacementContext = WithClusterStores &
+export type ReplacementContext = WithCertificateStores &
+  WithClusterStores &
   Pick<ServiceContext, 'clock' | 'failpoint' | 'gate' | 'observer' | 'operations'>;
 
 export type ReplacementServices = {

@@ -1,6 +1,6 @@
 import { ACME_CERTIFICATE_NAME } from '@quorate/core/api/acme';
-import { requireCipher, resolveSettings } from '../../cluster/certificates/acme/settings';
-import { createAcmeStore } from '../../cluster/certificates/acme/store';
+import { requireCipher, resolveSettings } from '../../certificates/acme/settings';
+import { createAcmeStore } from '../../certificates/acme/store';
 import type { Described, KindHandler } from '../kind-handler';
 
 const setAcme = ({ spec }: Described<'AcmeCertificate'>) => [{ procedure: 'acme.set', input: spec }];

@@ -2,7 +2,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { CEPH_POOL } from '@quorate/core/storage/ceph';
 import { cephSecretContext } from '@quorate/core/storage/rbd';
 import type { ServiceContext } from '../../../platform/context';
-import type { KitStorageReader } from '../../cluster/certificates/recovery-kit';
+import type { KitStorageReader } from '../../certificates/recovery-kit';
 import { poolResource } from '../../resources/definitions/pool';
 import { createStorageStore } from './store';
 
