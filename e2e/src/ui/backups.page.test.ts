@@ -1,7 +1,9 @@
-/** Tests the recovery kit step, deleted backups and Object Lock of cluster backups. */
+/** Tests the recovery kit step, the restore status, deleted backups and Object Lock of cluster backups. */
 
 import { expect } from '@playwright/test';
 import type { DeletedSnapshot } from '@quorate/core/api/backups';
+import type { RestoreStatus } from '@quorate/core/api/restore';
+import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
 import type { ObjectLockStatus } from '@quorate/core/cluster-backups/snapshots/object-lock-status';
 import { resetAndGoTo } from '../pages/all-pages';
 import { test } from './testing/simulated-fixtures';
@@ -24,6 +26,39 @@ const OBJECT_LOCK: ObjectLockStatus = {
   error: null,
   missing: [],
   reduced: [],
+};
+const RESTORE: RestoreStatus = {
+  id: '00112233445566aa',
+  kind: 'restore',
+  name: DELETED.name,
+  coordinator: 'host-0',
+  by: 'ada',
+  startedAt: '2026-06-07T04:00:00.000Z',
+  fromGeneration: 1,
+  toGeneration: 2,
+  phase: 'done',
+  reason: null,
+  reportedBy: 'host-0',
+  canUndo: true,
+  counts: null,
+  steps: [],
+  replicas: [
+    { name: 'host-0', isReachable: true, phase: 'done' },
+    { name: 'host-1', isReachable: true, phase: 'done' },
+    { name: 'host-2', isReachable: false, phase: null },
+  ],
+};
+const REVIEW: RestoreReview = {
+  id: RESTORE.id,
+  state: 'pending',
+  createdAt: RESTORE.startedAt,
+  acceptedBy: null,
+  acceptedAt: null,
+  newerState: 'lost',
+  counts: { total: 0, decisions: 0, revoked: 0 },
+  hasAdministrator: true,
+  isOnHold: true,
+  awaitedNodes: [],
 };
 
 test.describe('cluster backups', () => {
@@ -78,6 +113,22 @@ test.describe('cluster backups', () => {
     await panel.getByRole('button', { name: `Undelete ${DELETED.name}` }).click();
     await expect(page.getByText(`${DELETED.name} will be undeleted on quorate-2.`)).toBeVisible();
     await expect(panel).toHaveCount(0);
+  });
+
+  test('offers the review, the undo and the next restore while a host of the last restore is down', async ({
+    page,
+    replica,
+  }) => {
+    await replica.patch('restore.status', () => ({ restore: RESTORE, refused: null, review: REVIEW }));
+    await resetAndGoTo(page, '/backups');
+    const panel = page.getByRole('region', { name: 'Cluster restore' });
+    await expect(panel).toContainText('Completed');
+    await expect(panel.getByRole('button', { name: 'Undo…' })).toBeEnabled();
+    await expect(page.getByRole('button', { name: 'Accept review…' })).toBeEnabled();
+    await resetAndGoTo(page, `/backups?restore=${DELETED.name}`);
+    await expect(page.getByText('The cluster was restored from')).toBeAttached();
+    await expect(page.locator('[role=dialog]:not([popover]), [role=alertdialog]')).toContainText(DELETED.name);
+    replica.clearPatches();
   });
 
   test('shows why Object Lock needs attention', async ({ page, replica }) => {

@@ -4,42 +4,22 @@ import {
   describeRestoredCounts,
   formatRestoreDuration,
   getChangedKinds,
-  getRestoreStage,
   getRestoreTitle,
-  isRestoreFinished,
 } from './describe-restore';
 import { createRestorePlan, createRestoreStatus, SNAPSHOT } from './testing/restores';
 
-describe('getRestoreStage', () => {
-  it.each([
-    ['prepare', createRestoreStatus('preparing', ['preparing', null])],
-    ['prepare', createRestoreStatus('prepared', ['prepared', 'silent'])],
-    ['switch', createRestoreStatus('prepared', ['committed', 'prepared'])],
-    ['switch', createRestoreStatus('committed', ['prepared', 'prepared'])],
-    ['switch', createRestoreStatus('switched', ['silent', 'silent'])],
-    ['switch', createRestoreStatus('done', ['done', 'silent'])],
-    ['switch', createRestoreStatus('returning', ['aborted', 'aborted'])],
-    ['done', createRestoreStatus('done', ['done', 'done'])],
-    ['done', createRestoreStatus('done', [])],
-    ['aborted', createRestoreStatus('aborted', ['prepared', 'silent'])],
-  ] as const)('returns %s', (stage, status) => {
-    expect(getRestoreStage(status)).toBe(stage);
-    expect(isRestoreFinished(status)).toBe(stage === 'done' || stage === 'aborted');
-  });
-});
-
 describe('describeReplica', () => {
   it('treats an unreachable replica as restarting only while the replicas switch data', () => {
-    expect(describeReplica({ isReachable: false, phase: null }, 'switch').label).toBe('Restarting');
-    expect(describeReplica({ isReachable: false, phase: null }, 'prepare')).toEqual({
+    expect(describeReplica({ isReachable: false, phase: null }, 'committed').label).toBe('Restarting');
+    expect(describeReplica({ isReachable: false, phase: null }, 'preparing')).toEqual({
       tone: 'warning',
       label: 'Unreachable',
     });
     expect(describeReplica({ isReachable: false, phase: null }, 'aborted').label).toBe('Unreachable');
   });
   it('labels the phase of a reachable replica', () => {
-    expect(describeReplica({ isReachable: true, phase: null }, 'prepare').label).toBe('Pending');
-    expect(describeReplica({ isReachable: true, phase: 'done' }, 'switch')).toEqual({ tone: 'ok', label: 'Running' });
+    expect(describeReplica({ isReachable: true, phase: null }, 'prepared').label).toBe('Pending');
+    expect(describeReplica({ isReachable: true, phase: 'done' }, 'switched')).toEqual({ tone: 'ok', label: 'Running' });
     expect(describeReplica({ isReachable: true, phase: 'aborted' }, 'aborted').label).toBe('Unchanged');
   });
 });
@@ -51,6 +31,9 @@ describe('getRestoreTitle', () => {
     expect(getRestoreTitle(createRestoreStatus('aborted', []))).toBe(
       'The restore was aborted, and no data was changed',
     );
+  });
+  it('reports a completed restore although a host is down or was removed', () => {
+    expect(getRestoreTitle(createRestoreStatus('done', ['done', 'silent']))).toMatch(/^The cluster was restored/);
   });
   it('describes an undo at each stage', () => {
     const undo = { kind: 'undo', name: null } as const;

@@ -1,35 +1,13 @@
-/** Derives the stage and the display text of a full cluster restore from its status and its plan. */
+/** Derives the display text of a full cluster restore from its status and its plan. */
 import type { RestorePlan, RestoreStatus } from '@quorate/core/api/restore';
-import type { RestorePhase } from '@quorate/core/cluster-backups/restore/operation';
+import { isRestoreInProgress, type RestorePhase } from '@quorate/core/cluster-backups/restore/operation';
 import { formatPlural, formatSpan } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 
 type Replica = RestoreStatus['replicas'][number];
-/**
- * The stage of a restore. In `prepare`, no data has changed yet. In `switch`, the restore is committed and the replicas
- * restart. `done` and `aborted` are final.
- */
-export type RestoreStage = 'prepare' | 'switch' | 'done' | 'aborted';
 
-/** The replica phases that show that the restore has been committed. */
-const COMMITTED_PHASES: ReadonlySet<RestorePhase> = new Set([
-  'committed',
-  'switched',
-  'failed',
-  'done',
-] satisfies RestorePhase[]);
-
-/** Returns the stage of a restore. A restore is done only when every replica reports that it is done. */
-export const getRestoreStage = ({ phase, replicas }: Pick<RestoreStatus, 'phase' | 'replicas'>): RestoreStage => {
-  if (phase === 'aborted') return 'aborted';
-  if (phase === 'done') return replicas.every((replica) => replica.phase === 'done') ? 'done' : 'switch';
-  const isCommitted = replicas.some((replica) => replica.phase !== null && COMMITTED_PHASES.has(replica.phase));
-  return (phase === 'preparing' || phase === 'prepared') && !isCommitted ? 'prepare' : 'switch';
-};
-
-/** Returns true if the restore is done on every replica or was aborted. */
-export const isRestoreFinished = (status: Pick<RestoreStatus, 'phase' | 'replicas'>): boolean =>
-  ['done', 'aborted'].includes(getRestoreStage(status));
+/** Returns true until the restore is committed. No data has changed yet, and the restore can be aborted. */
+export const isPreparing = (phase: RestorePhase): boolean => phase === 'preparing' || phase === 'prepared';
 
 const phaseStyles = {
   preparing: { tone: 'info', label: 'Preparing' },
@@ -48,27 +26,22 @@ const phaseStyles = {
  */
 export const describeReplica = (
   { isReachable, phase }: Pick<Replica, 'isReachable' | 'phase'>,
-  stage: RestoreStage,
+  restorePhase: RestorePhase,
 ): { tone: Tone; label: string } => {
+  const isSwitching = isRestoreInProgress({ phase: restorePhase }) && !isPreparing(restorePhase);
   if (!isReachable)
-    return stage === 'switch' ? { tone: 'info', label: 'Restarting' } : { tone: 'warning', label: 'Unreachable' };
+    return isSwitching ? { tone: 'info', label: 'Restarting' } : { tone: 'warning', label: 'Unreachable' };
   return phase === null ? { tone: 'neutral', label: 'Pending' } : phaseStyles[phase];
 };
 
-/** Returns the headline of a restore or an undo at its current stage. */
-export const getRestoreTitle = ({
-  kind,
-  name,
-  phase,
-  replicas,
-}: Pick<RestoreStatus, 'kind' | 'name' | 'phase' | 'replicas'>): string => {
-  const stage = getRestoreStage({ phase, replicas });
+/** Returns the headline of a restore or an undo in its current phase. */
+export const getRestoreTitle = ({ kind, name, phase }: Pick<RestoreStatus, 'kind' | 'name' | 'phase'>): string => {
   if (kind === 'undo') {
-    if (stage === 'done') return 'The restore was undone';
-    return stage === 'aborted' ? 'The undo was aborted, and no data was changed' : 'Undoing the restore';
+    if (phase === 'done') return 'The restore was undone';
+    return phase === 'aborted' ? 'The undo was aborted, and no data was changed' : 'Undoing the restore';
   }
-  if (stage === 'done') return `The cluster was restored from ${name ?? 'a backup'}`;
-  return stage === 'aborted'
+  if (phase === 'done') return `The cluster was restored from ${name ?? 'a backup'}`;
+  return phase === 'aborted'
     ? 'The restore was aborted, and no data was changed'
     : `Restoring the cluster from ${name ?? 'a backup'}`;
 };

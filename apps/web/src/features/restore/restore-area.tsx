@@ -1,3 +1,4 @@
+import { isRestoreInProgress } from '@quorate/core/cluster-backups/restore/operation';
 import { useQuery } from '@tanstack/react-query';
 import { useCallback, useEffect, useState } from 'react';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';
@@ -7,7 +8,6 @@ import { capitalize } from '../../lib/format';
 import { restoreMarkerStorage } from '../../lib/restore-marker';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Notice } from '../../ui/notice';
-import { isRestoreFinished } from './describe-restore';
 import { restoreStatusQuery } from './restore-queries';
 
 const dialog = createLazyDialog(() => import('./restore-dialog').then((file) => file.RestoreDialog));
@@ -40,7 +40,7 @@ export const RestoreArea = () => {
   const restore = query.data?.restore ?? null;
   const rejection = query.data?.refused ?? null;
   const review = query.data?.review ?? null;
-  const isRunning = restore !== null && !isRestoreFinished(restore);
+  const isRunning = restore !== null && isRestoreInProgress(restore);
   const runningRestoreId = isRunning ? restore.id : null;
   const name = restore?.name ?? null;
   const isLoaded = query.data !== undefined;

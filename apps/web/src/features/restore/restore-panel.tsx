@@ -1,4 +1,5 @@
 import type { RestoreStatus } from '@quorate/core/api/restore';
+import { isRestoreInProgress, type RestorePhase } from '@quorate/core/cluster-backups/restore/operation';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Ban, Undo2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
@@ -18,13 +19,7 @@ import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { StatusLabel } from '../../ui/status-label';
 import { AcceptInAdvance, ChangeList } from './change-list';
-import {
-  describeReplica,
-  formatRestoreDuration,
-  getRestoreStage,
-  getRestoreTitle,
-  type RestoreStage,
-} from './describe-restore';
+import { describeReplica, formatRestoreDuration, getRestoreTitle, isPreparing } from './describe-restore';
 import { undoPlanQuery } from './restore-queries';
 import { RestoreReport } from './restore-report';
 
@@ -34,23 +29,26 @@ type RestorePanelProps = {
   readonly isUnreachable: boolean;
 };
 
-const stageStyles = {
-  prepare: { tone: 'info', label: 'Preparing' },
-  switch: { tone: 'info', label: 'Switching data' },
+const phaseStyles = {
+  preparing: { tone: 'info', label: 'Preparing' },
+  prepared: { tone: 'info', label: 'Preparing' },
+  committed: { tone: 'info', label: 'Switching data' },
+  switched: { tone: 'info', label: 'Switching data' },
+  failed: { tone: 'warning', label: 'Switching data' },
+  returning: { tone: 'warning', label: 'Rolling back' },
   done: { tone: 'ok', label: 'Completed' },
   aborted: { tone: 'warning', label: 'Aborted' },
-} as const;
+} as const satisfies Record<RestorePhase, unknown>;
 
 /** Shows the progress of a cluster restore on every replica, and its result when it has finished. */
 export const RestorePanel = ({ restore, isUnreachable }: RestorePanelProps) => {
-  const stage = getRestoreStage(restore);
-  const isFinished = stage === 'done' || stage === 'aborted';
-  const { tone, label } = stageStyles[stage];
+  const isFinished = !isRestoreInProgress(restore);
+  const { tone, label } = phaseStyles[restore.phase];
   return (
     <Panel
       title="Cluster restore"
       note={<RelativeTime at={restore.startedAt} />}
-      actions={<Actions restore={restore} stage={stage} />}
+      actions={<Actions restore={restore} />}
     >
       <div className="flex flex-col gap-4">
         <div role="status" className="flex flex-col gap-1">
@@ -73,22 +71,22 @@ export const RestorePanel = ({ restore, isUnreachable }: RestorePanelProps) => {
             </p>
           </Notice>
         )}
-        {isFinished ? <RestoreReport restore={restore} stage={stage} /> : <Steps restore={restore} stage={stage} />}
+        {isFinished ? <RestoreReport restore={restore} /> : <Steps restore={restore} />}
         <History restore={restore} />
       </div>
     </Panel>
   );
 };
 
-type RestoreStageProps = { readonly restore: RestoreStatus; readonly stage: RestoreStage };
+type RestoreProps = { readonly restore: RestoreStatus };
 
-const Actions = ({ restore, stage }: RestoreStageProps) => {
+const Actions = ({ restore }: RestoreProps) => {
   const { disabledReasonFor } = usePageContext();
   const [openDialog, setOpenDialog] = useState<'undo' | 'abort' | null>(null);
   const close = (): void => setOpenDialog(null);
   return (
     <>
-      {stage === 'prepare' && (
+      {isPreparing(restore.phase) && (
         <Button
           size="small"
           icon={Ban}
@@ -98,7 +96,7 @@ const Actions = ({ restore, stage }: RestoreStageProps) => {
           Abort…
         </Button>
       )}
-      {stage === 'done' && (
+      {restore.phase === 'done' && (
         <Button
           size="small"
           icon={Undo2}
@@ -117,26 +115,30 @@ const Actions = ({ restore, stage }: RestoreStageProps) => {
   );
 };
 
-const Steps = ({ restore, stage }: RestoreStageProps) => (
+const Steps = ({ restore }: RestoreProps) => (
   <ol aria-label="Restore steps" className="flex flex-col gap-4">
-    <WizardStep number={1} title="Prepare the data" state={stage === 'prepare' ? 'active' : 'done'}>
-      {stage === 'prepare' && (
+    <WizardStep number={1} title="Prepare the data" state={isPreparing(restore.phase) ? 'active' : 'done'}>
+      {isPreparing(restore.phase) && (
         <>
           <p className="text-soft">
             The live data is not changed in this step. You can abort the restore until all hosts are prepared.
           </p>
-          <Replicas restore={restore} stage={stage} />
+          <Replicas restore={restore} />
         </>
       )}
     </WizardStep>
-    <WizardStep number={2} title="Switch to the prepared data" state={stage === 'switch' ? 'active' : 'waiting'}>
-      {stage === 'switch' && (
+    <WizardStep
+      number={2}
+      title="Switch to the prepared data"
+      state={isPreparing(restore.phase) ? 'waiting' : 'active'}
+    >
+      {!isPreparing(restore.phase) && (
         <>
           <p className="text-soft">
             Every host restarts with the prepared data. Writes are unavailable until a majority of the voters is running
             again. An offline host switches when it reconnects.
           </p>
-          <Replicas restore={restore} stage={stage} />
+          <Replicas restore={restore} />
         </>
       )}
     </WizardStep>
@@ -148,10 +150,10 @@ const Steps = ({ restore, stage }: RestoreStageProps) => (
   </ol>
 );
 
-const Replicas = ({ restore, stage }: RestoreStageProps): ReactNode => (
+const Replicas = ({ restore }: RestoreProps): ReactNode => (
   <ul aria-label="Hosts" className="flex flex-col divide-y divide-line rounded-xl border border-line">
     {restore.replicas.map((replica) => {
-      const { tone, label } = describeReplica(replica, stage);
+      const { tone, label } = describeReplica(replica, restore.phase);
       return (
         <li
           key={replica.name}
@@ -166,7 +168,7 @@ const Replicas = ({ restore, stage }: RestoreStageProps): ReactNode => (
   </ul>
 );
 
-const History = ({ restore }: Pick<RestoreStageProps, 'restore'>) => (
+const History = ({ restore }: RestoreProps) => (
   <details className="text-sm">
     <summary className="cursor-pointer text-soft">Restore log of {restore.reportedBy}</summary>
     <ol aria-label={`Restore log of ${restore.reportedBy}`} className="flex flex-col gap-1 pt-2">

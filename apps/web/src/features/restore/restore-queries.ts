@@ -1,9 +1,9 @@
 // TanStack Query options for the status and the plan of a full cluster restore.
 
+import { isRestoreInProgress } from '@quorate/core/cluster-backups/restore/operation';
 import type { QueryClient } from '@tanstack/react-query';
 import type { Trpc } from '../../lib/api-context';
 import { ABORT_ON_UNMOUNT, LIVE } from '../../lib/query-options';
-import { isRestoreFinished } from './describe-restore';
 
 /** A running restore is polled, because it restarts the replicas and ends their streams. */
 const POLL_RUNNING_MS = 500;
@@ -13,7 +13,7 @@ export const restoreStatusQuery = (trpc: Trpc) =>
   trpc.restore.status.queryOptions(undefined, {
     ...LIVE,
     refetchInterval: ({ state }) =>
-      state.data?.restore && !isRestoreFinished(state.data.restore) ? POLL_RUNNING_MS : false,
+      state.data?.restore && isRestoreInProgress(state.data.restore) ? POLL_RUNNING_MS : false,
     // A restore must be tracked to its end, even in a background tab.
     refetchIntervalInBackground: true,
   });

@@ -2,19 +2,13 @@ import type { RestoreStatus } from '@quorate/core/api/restore';
 import { capitalize, formatCount } from '../../lib/format';
 import { DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
-import { describeRestoredCounts, type RestoreStage } from './describe-restore';
+import { describeRestoredCounts } from './describe-restore';
 
 /**
  * Shows the result of a finished or aborted cluster restore, including any record counts that differ from the backup.
  */
-export const RestoreReport = ({
-  restore,
-  stage,
-}: {
-  readonly restore: RestoreStatus;
-  readonly stage: RestoreStage;
-}) => {
-  if (stage === 'aborted')
+export const RestoreReport = ({ restore }: { readonly restore: RestoreStatus }) => {
+  if (restore.phase === 'aborted')
     return (
       <Notice tone="warning" title="No data was changed">
         <p className="wrap-anywhere">{capitalize(restore.reason ?? 'the restore was aborted')}.</p>
