@@ -43,6 +43,30 @@ test.describe('search', () => {
     await expect(page.getByRole('list', { name: 'Jobs', exact: true })).toContainText('mail.jpg');
   });
 
+  test('keeps the letters that are typed while the command palette loads', async ({ page }) => {
+    const typed = Promise.withResolvers<void>();
+    await resetAndGoTo(page, '/');
+    await page.route('**/*.js', async (route) => {
+      const response = await route.fetch();
+      if ((await response.text()).includes('Search pages, actions')) await typed.promise;
+      await route.fulfill({ response });
+    });
+    await page.reload({ waitUntil: 'commit' });
+    await page.getByRole('button', { name: /^Search/ }).click();
+    const field = page.getByRole('combobox', { name: /^Search pages/ });
+    await page.keyboard.type('sched');
+    await expect(field).toHaveCount(0);
+    typed.resolve();
+    await expect(field).toBeFocused();
+    await page.keyboard.type('ules');
+    await expect(field).toHaveValue('schedules');
+    await page.keyboard.press('Escape');
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
+    await page.keyboard.press('Control+k');
+    await expect(field).toHaveValue('');
+    await page.keyboard.press('Escape');
+  });
+
   test('finds actions, documentation and resources in the command palette', async ({ page }) => {
     await searchPalette(page, 'snapshot');
     await expect(page.getByRole('option', { name: /Help$/ }).first()).toBeVisible();

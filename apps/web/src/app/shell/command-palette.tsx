@@ -68,6 +68,7 @@ export const CommandPalette = ({ commands, resources, text, onText, note, onClos
               <Search aria-hidden className="size-4 shrink-0 text-faint" />
               <input
                 ref={field}
+                data-palette-field
                 role="combobox"
                 aria-expanded="true"
                 aria-controls={`${id}-list`}

@@ -19,10 +19,21 @@ const NEVER = Number.NEGATIVE_INFINITY;
  */
 export const Commands = ({ members }: { readonly members: readonly Member[] }) => {
   const [open, setOpen] = useState<'palette' | 'help' | null>(null);
+  const [text, setText] = useState('');
+  const show = (dialog: 'palette' | 'help'): void => {
+    if (open !== dialog) setText('');
+    setOpen(dialog);
+  };
   const { role } = useCurrentUser();
   const prefixPressedAtMs = useRef(NEVER);
   usePreloadDialogs(palette, help);
   const onKey = useEffectEvent((event: KeyboardEvent) => {
+    // The user types ahead while the palette's code loads, and until its field has the focus.
+    if (open === 'palette' && isTypedAhead(event)) {
+      event.preventDefault();
+      setText((typed) => (event.key === 'Backspace' ? typed.slice(0, -1) : typed + event.key));
+      return;
+    }
     // Use the event's timestamp, because a busy page may handle the event late.
     const command = toKeyCommand(
       toKeyPress(event),
@@ -39,7 +50,7 @@ export const Commands = ({ members }: { readonly members: readonly Member[] }) =
     )
       return;
     event.preventDefault();
-    if (command.kind !== 'go') setOpen(command.kind);
+    if (command.kind !== 'go') show(command.kind);
     else followLink(command.path);
   });
   useEffect(() => {
@@ -52,18 +63,32 @@ export const Commands = ({ members }: { readonly members: readonly Member[] }) =
     <>
       <button
         type="button"
-        onClick={() => setOpen('palette')}
+        onClick={() => show('palette')}
         className="flex h-8 items-center gap-2 rounded-md border border-line bg-surface px-2.5 text-soft hover:bg-raised hover:text-ink"
       >
         <Search aria-hidden className="size-4 shrink-0" />
         <span className="max-sm:sr-only">Search</span>
         <kbd className="rounded-sm border border-line bg-raised px-1 font-mono text-xs max-lg:hidden">Ctrl K</kbd>
       </button>
-      {open === 'palette' && <palette.Component members={members} onHelp={() => setOpen('help')} onClose={close} />}
+      {open === 'palette' && (
+        <palette.Component
+          members={members}
+          text={text}
+          onText={setText}
+          onHelp={() => setOpen('help')}
+          onClose={close}
+        />
+      )}
       {open === 'help' && <help.Component onClose={close} />}
     </>
   );
 };
+
+const isTypedAhead = ({ key, ctrlKey, metaKey, target }: KeyboardEvent): boolean =>
+  (key.length === 1 || key === 'Backspace') &&
+  !ctrlKey &&
+  !metaKey &&
+  !(target instanceof HTMLElement && target.matches('[data-palette-field]'));
 
 const toKeyPress = (event: KeyboardEvent) => {
   const { key, ctrlKey, metaKey, altKey, target } = event;

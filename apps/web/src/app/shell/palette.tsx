@@ -2,7 +2,6 @@ import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Member } from '@quorate/core/cluster/member';
 import { queryOptions, useQuery } from '@tanstack/react-query';
 import { BookOpen, Clock, Keyboard, LogOut, Moon, Server, Settings, Sun } from 'lucide-react';
-import { useState } from 'react';
 import { hostPagePath } from '../../components/host-link';
 import { memberLabel } from '../../components/member-label';
 import { listMemberActions, MEMBER_ACTION_DISPLAY } from '../../features/control-plane/member-action';
@@ -18,19 +17,24 @@ import { CommandPalette, type PaletteCommand } from './command-palette';
 import { listCatalog, withoutCatalogGuides } from './palette-catalog';
 import { useResourceSearch } from './use-resource-search';
 
-type PaletteProps = { readonly members: readonly Member[]; readonly onHelp: () => void; readonly onClose: () => void };
+type PaletteProps = {
+  readonly members: readonly Member[];
+  readonly text: string;
+  readonly onText: (text: string) => void;
+  readonly onHelp: () => void;
+  readonly onClose: () => void;
+};
 
 /**
  * Collects the command palette's entries (pages, actions, replicas, documents, settings and server search results) and
  * renders the palette.
  */
-export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
+export const Palette = ({ members, text, onText, onHelp, onClose }: PaletteProps) => {
   const session = useSession();
   const servingUrl = useServingUrl();
   const openDocument = (document: string) => () =>
     void window.open(`${servingUrl}/docs/${document}`, '_blank', 'noopener');
   const { role, projectRoles = {} } = useRoles();
-  const [text, setText] = useState('');
   const documents = useQuery(documentsQuery);
   const settings = useQuery({
     ...settingsQuery(useTRPC()),
@@ -99,7 +103,7 @@ export const Palette = ({ members, onHelp, onClose }: PaletteProps) => {
       commands={commands}
       {...useResourceSearch(text, role)}
       text={text}
-      onText={setText}
+      onText={onText}
       onClose={onClose}
     />
   );
