@@ -35,6 +35,19 @@ test.describe('the control plane', () => {
     await expect(page.getByRole('table', { name: 'Join tokens' })).toContainText('far away');
   });
 
+  test('removes the join command when the invitation can no longer be used', async ({ page, replica }) => {
+    await resetAndGoTo(page, '/add-host');
+    await press(page, 'Create invitation');
+    const command = page.getByRole('group', { name: 'Join command', exact: true });
+    await expect(command).toBeVisible();
+    const { tokens } = await replica.api.joinTokens.list.query({});
+    for (const { id, state } of tokens) if (state === 'active') await replica.api.joinTokens.revoke.mutate({ id });
+    await expect(page.getByRole('listitem', { name: /Use the invitation on the new host\s*, done/ })).toBeVisible();
+    await expect(command).toHaveCount(0);
+    await expect(page.getByRole('listitem', { name: /Monitor the join/ })).toContainText('Revoked');
+    await resetAndGoTo(page, '/control-plane');
+  });
+
   test('evicts a stalled learner without a typed name', async ({ page, replica }) => {
     const name = await replica.hosts.addHost('stalled');
     await expect(row(page, name)).toContainText('Learner', SLOWLY);
@@ -52,6 +65,14 @@ test.describe('the control plane', () => {
     await selectAction(page, 'host-1', 'Drain…');
     await press(page, 'Uncordon');
     await expect(row(page, 'host-1')).not.toContainText('Maintenance');
+  });
+
+  test('confirms a transfer of leadership in words that stay true', async ({ page }) => {
+    const isLeader = ((await row(page, 'host-0').textContent()) ?? '').includes('Leader');
+    const name = isLeader ? 'host-1' : 'host-0';
+    await selectAction(page, name, 'Make leader…');
+    await press(page, `Make ${name} the leader`);
+    await expect(page.getByText(`Leadership was transferred to ${name} in`)).toBeVisible(SLOWLY);
   });
 
   test('makes a voter a witness', async ({ page }) => {

@@ -37,8 +37,7 @@ test.describe('the Control plane page', () => {
       `Leadership is transferred from ${leader} to ${newLeader}`,
     );
     await dashboard.dialog.getByRole('button', { name: `Make ${newLeader} the leader` }).click();
-    // The announcement for screen readers is also a status, and starts with the same sentence.
-    const confirmation = `${newLeader} is now the leader. The transfer took`;
+    const confirmation = `Leadership was transferred to ${newLeader} in`;
     await expect(page.getByRole('status').filter({ hasText: confirmation })).toBeVisible(uiWait);
     await expect(dashboard.replicaRow(newLeader)).toContainText('Leader', uiWait);
   });

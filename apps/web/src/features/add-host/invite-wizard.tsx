@@ -1,16 +1,21 @@
+import type { CreateJoinTokenOutput } from '@quorate/core/api/join-tokens';
+import { useQuery } from '@tanstack/react-query';
 import { KeyRound } from 'lucide-react';
 import { useId } from 'react';
+import { useNow } from '../../components/clock';
 import { FailureNotice } from '../../components/failure-notice';
 import { Form } from '../../components/form/form';
 import type { PageContext } from '../../components/page-context';
 import { WizardStep } from '../../components/wizard-step';
+import { useTRPC } from '../../lib/api-context';
 import { formatPlural } from '../../lib/format';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { InvitationFormats } from './invitation-formats';
 import { InvitationProgress } from './invitation-progress';
 import { TokenFields, useTokenForm } from './token-form';
-import { useCreateJoinToken } from './token-queries';
+import { newestTokensQuery, useCreateJoinToken } from './token-queries';
+import { getJoinTokenState } from './token-state';
 
 type InviteWizardProps = {
   readonly status: PageContext['status'];
@@ -75,17 +80,34 @@ export const InviteWizard = ({ status, disabledReason, tokenId, onToken }: Invit
           </p>
         )}
       </WizardStep>
-      <WizardStep number={2} title="Use the invitation on the new host" state={tokenId === null ? 'waiting' : 'active'}>
-        {issued && <InvitationFormats issued={issued} />}
-        {tokenId !== null && !issued && (
-          <Notice tone="info" title="The invitation cannot be displayed again">
-            <p>If you lost it, revoke its join token under Control plane, and create a new invitation.</p>
-          </Notice>
-        )}
-      </WizardStep>
+      <UsageStep tokenId={tokenId} issued={issued} />
       <WizardStep number={3} title="Monitor the join" state={tokenId === null ? 'waiting' : 'active'}>
         {tokenId !== null && <InvitationProgress key={tokenId} tokenId={tokenId} status={status} onRestart={restart} />}
       </WizardStep>
     </ol>
+  );
+};
+
+type UsageStepProps = { readonly tokenId: string | null; readonly issued: CreateJoinTokenOutput | undefined };
+
+/** Shows the invitation for as long as a host can use it. A failed join returns its use, which reopens the step. */
+const UsageStep = ({ tokenId, issued }: UsageStepProps) => {
+  const { data } = useQuery({ ...newestTokensQuery(useTRPC()), enabled: tokenId !== null });
+  const token = data?.tokens.find(({ id }) => id === tokenId);
+  const nowMs = useNow();
+  const isUsable = token === undefined || getJoinTokenState(token, nowMs) === 'active';
+  const step = { number: 2, title: 'Use the invitation on the new host' };
+  if (tokenId === null) return <WizardStep {...step} state="waiting" />;
+  if (!isUsable) return <WizardStep {...step} state="done" />;
+  return (
+    <WizardStep {...step} state="active">
+      {issued ? (
+        <InvitationFormats issued={issued} />
+      ) : (
+        <Notice tone="info" title="The invitation cannot be displayed again">
+          <p>If you lost it, revoke its join token under Control plane, and create a new invitation.</p>
+        </Notice>
+      )}
+    </WizardStep>
   );
 };

@@ -95,8 +95,7 @@ const JoinAttemptBody = ({ attempt: { name, outcome, join, error } }: { readonly
             </Notice>
           )}
           <p className="text-xs text-soft">
-            The failed attempt does not count as a use of the invitation, and the host's original data was restored. For
-            details, see the <EventsLink />.
+            The failed attempt does not count as a use of the invitation. For details, see the <EventsLink />.
           </p>
         </>
       );

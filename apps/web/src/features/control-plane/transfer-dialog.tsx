@@ -32,9 +32,7 @@ export const TransferDialog = ({ member, disabledReason, onClose, onDone }: Memb
       refresh={(trpc) => [trpc.cluster.status.queryFilter()]}
       awaitRefresh
       errorTitle={`Failed to transfer leadership to ${label}`}
-      onDone={(result) =>
-        onDone(`${result.name} is now the leader. The transfer took ${formatRoundTrip(result.tookMs)}.`)
-      }
+      onDone={(result) => onDone(`Leadership was transferred to ${result.name} in ${formatRoundTrip(result.tookMs)}.`)}
       onClose={onClose}
     >
       {preview.isPending && <Skeleton className="h-32 w-full" />}

@@ -1,7 +1,13 @@
 import type { Job } from '@quorate/core/api/jobs';
 import { JOB_PHASES } from '@quorate/core/jobs/phase';
 import { describe, expect, it } from 'vitest';
-import { describeJobStatus, formatJobDuration, getAttemptDurationMs, getDisplayTime } from './describe-job';
+import {
+  describeJobStatus,
+  formatJobDuration,
+  getAttemptDurationMs,
+  getAttemptTitle,
+  getDisplayTime,
+} from './describe-job';
 
 const AT = '2026-11-21T12:00:00.000Z';
 const LATER = '2026-11-21T12:00:05.000Z';
@@ -108,4 +114,13 @@ describe('attempt duration', () => {
   ])('formats %i ms as %s', (ms, text) => {
     expect(formatJobDuration(ms)).toBe(text);
   });
+});
+
+it('gives different names to attempts with the same number', () => {
+  const history = [{ number: 1 }, { number: 2 }, { number: 1 }];
+  expect(history.map((attempt) => getAttemptTitle(attempt, history))).toEqual([
+    'Attempt 1',
+    'Attempt 2',
+    'Attempt 1 (run 2)',
+  ]);
 });

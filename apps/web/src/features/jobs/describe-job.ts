@@ -10,6 +10,15 @@ import { formatPlural } from '../../lib/format';
 
 export type JobAttempt = Job['history'][number];
 
+/** Names an attempt of `history`. A number repeats after a manual retry, and after an attempt that was not counted. */
+export const getAttemptTitle = <Attempt extends Pick<JobAttempt, 'number'>>(
+  attempt: Attempt,
+  history: readonly Attempt[],
+): string => {
+  const run = history.filter(({ number }) => number === attempt.number).indexOf(attempt) + 1;
+  return run > 1 ? `Attempt ${attempt.number} (run ${run})` : `Attempt ${attempt.number}`;
+};
+
 /** Describes the job's phase and what happens next, in one or two sentences. */
 export const describeJobStatus = (job: Job, { isQueuePaused }: { readonly isQueuePaused: boolean }): string => {
   const pausedNote = isQueuePaused

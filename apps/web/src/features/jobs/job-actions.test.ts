@@ -1,6 +1,6 @@
 import { JOB_PHASES, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 import { describe, expect, it } from 'vitest';
-import { getJobActions, JOB_ACTIONS, planAction } from './job-actions';
+import { describeActionResult, getJobActions, JOB_ACTIONS, planAction } from './job-actions';
 
 const job = { kind: 'command.run', isCancelable: true, attempts: 1, maxAttempts: 25, history: [] };
 
@@ -47,4 +47,13 @@ describe('job actions', () => {
       expect(plan.title.endsWith('?')).toBe(true);
     },
   );
+});
+
+it.each([
+  ['The job was queued again.', 'queued', 'The job was queued again.'],
+  ['The job was queued again.', 'failed', ''],
+  ['The job is being canceled.', 'succeeded', ''],
+  ['The job is being canceled.', 'cancelled', 'The job was canceled.'],
+] as const)('updates "%s" in the phase %s', (message, phase, expected) => {
+  expect(describeActionResult(message, phase)).toBe(expected);
 });

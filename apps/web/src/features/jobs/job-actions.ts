@@ -2,7 +2,7 @@
 
 import type { Job } from '@quorate/core/api/jobs';
 import { canRetryJob, hasCommitPoint } from '@quorate/core/jobs/commit-points';
-import { PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
+import { isJobSettled, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 
 export const JOB_ACTIONS = ['retry', 'cancel', 'delete'] as const;
 export type JobAction = (typeof JOB_ACTIONS)[number];
@@ -54,10 +54,7 @@ export const planAction = (
       confirmationText: null,
       isDanger: true,
       failureTitle: 'Failed to cancel the job',
-      successMessage:
-        job.phase === 'running' || (hasCommitPoint(job.kind) && job.history.length > 0)
-          ? 'The job is being canceled.'
-          : 'The job was canceled.',
+      successMessage: 'The job is being canceled.',
     };
   const isQuarantined = job.phase === 'quarantined';
   return {
@@ -79,6 +76,12 @@ export const planAction = (
     failureTitle: 'Failed to retry the job',
     successMessage: 'The job was queued again.',
   };
+};
+
+/** Returns the message to show for an accepted action. A message about its progress ends when the job has settled. */
+export const describeActionResult = (successMessage: string, phase: Job['phase']): string => {
+  if (!isJobSettled(phase)) return successMessage;
+  return phase === 'cancelled' ? 'The job was canceled.' : '';
 };
 
 const cancelConsequences = ({ phase, kind }: Pick<Job, 'phase' | 'kind'>): readonly string[] => {

@@ -18,11 +18,12 @@ import {
   describeJobStatus,
   formatJobDuration,
   getAttemptDurationMs,
+  getAttemptTitle,
   type JobAttempt,
   outcomeStyles,
 } from './describe-job';
 import { actionIcons, JobActionDialog } from './job-action-dialog';
-import { getJobActions, type JobAction } from './job-actions';
+import { describeActionResult, getJobActions, type JobAction } from './job-actions';
 import { JobFacts } from './job-facts';
 import { JobLog } from './job-log';
 
@@ -57,7 +58,7 @@ export const JobDetails = ({ job, isQueuePaused, disabledReason, onMessage, onDe
         )}
         <JobButtons job={job} disabledReason={disabledReason} onAction={setPendingAction} />
         <p role="status" className="text-xs text-ok empty:hidden">
-          {statusMessage ?? ''}
+          {statusMessage !== null && describeActionResult(statusMessage, job.phase)}
         </p>
       </div>
       {job.error && job.phase !== 'succeeded' && job.history.at(-1)?.error?.message !== job.error.message && (
@@ -151,7 +152,11 @@ const JobAttempts = ({ job }: { readonly job: Job }) => {
     <>
       <ol aria-label="Attempts" className="flex flex-col">
         {[...job.history].reverse().map((attempt) => (
-          <AttemptItem key={`${attempt.number} ${attempt.startedAt}`} attempt={attempt} />
+          <AttemptItem
+            key={`${attempt.number} ${attempt.startedAt}`}
+            attempt={attempt}
+            title={getAttemptTitle(attempt, job.history)}
+          />
         ))}
       </ol>
       {omittedCount > 0 && (
@@ -163,7 +168,7 @@ const JobAttempts = ({ job }: { readonly job: Job }) => {
   );
 };
 
-const AttemptItem = ({ attempt }: { readonly attempt: JobAttempt }) => {
+const AttemptItem = ({ attempt, title }: { readonly attempt: JobAttempt; readonly title: string }) => {
   const nowMs = useNow();
   const outcomeStyle: { readonly tone: Tone; readonly label: string } = outcomeStyles[attempt.outcome];
   const { icon: Icon, text } = TONE_STYLES[outcomeStyle.tone];
@@ -174,8 +179,7 @@ const AttemptItem = ({ attempt }: { readonly attempt: JobAttempt }) => {
       <div className="flex min-w-0 grow flex-col gap-1">
         <div className="flex flex-wrap items-baseline justify-between gap-x-3">
           <p>
-            <span className="font-medium">Attempt {attempt.number}</span>{' '}
-            <span className={text}>{outcomeStyle.label}</span>
+            <span className="font-medium">{title}</span> <span className={text}>{outcomeStyle.label}</span>
           </p>
           <p className="text-xs text-faint">
             <TimeText at={attempt.startedAt} />
