@@ -7,6 +7,7 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { UploadProgress, useUpload } from '../../components/upload';
 import { formatBytes } from '../../lib/format';
 import { FileField } from '../../ui/file-field';
+import { suggestFileName } from './suggest-name';
 
 /** Uploads a local file to the cluster. The dialog closes when a majority of the voters has stored the file. */
 export const UploadDialog = ({
@@ -46,13 +47,7 @@ export const UploadDialog = ({
           }
           onFile={(chosen) => {
             setFile(chosen);
-            form.setValue(
-              'name',
-              (chosen?.name ?? '')
-                .replaceAll(/[^\w.+@-]+/g, '-')
-                .slice(-100)
-                .replace(/^\W+/, ''),
-            );
+            form.setValue('name', suggestFileName(chosen?.name ?? ''));
             mutation.reset();
           }}
         />

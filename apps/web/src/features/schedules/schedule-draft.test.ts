@@ -74,7 +74,7 @@ describe('schedule form', () => {
   it.each([
     [{ name: 'night/ly' }, ['name']],
     [{ cron: '99 * * * *' }, ['cron']],
-    [{ zone: 'Mars/Olympus' }, ['cron']],
+    [{ zone: 'Mars/Olympus' }, ['zone']],
     [{ timingType: 'every' as const, every: '10ms' }, ['every']],
     [{ timingType: 'every' as const, every: 'often' }, ['every']],
   ])('reports the invalid field for %o', (overrides, fields) => {
@@ -97,7 +97,7 @@ describe('previewTicks', () => {
 
   it('counts an interval from now, and reports an expression that never matches', () => {
     expect(previewTicks({ ...draft, timingType: 'every', every: '1h' }, NOW).at[0]).toBe(NOW + 3_600_000);
-    expect(previewTicks({ ...draft, cron: '0 0 30 2 *' }, NOW).problem).toBe(
+    expect(previewTicks({ ...draft, cron: '0 0 30 2 *' }, NOW).problems.cron).toBe(
       'This cron expression does not match any date.',
     );
   });

@@ -3,6 +3,7 @@
 import { listSecretFields, toScheduleInput } from '@quorate/core/api/schedule-input';
 import type { Schedule } from '@quorate/core/api/schedules';
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import { createTicks, nextTicks, type Timing } from '@quorate/core/schedules/ticks';
 import { formatDuration } from '@quorate/core/text/duration';
 import { parseJobDurationMs } from '@quorate/core/text/job-duration';
@@ -80,21 +81,26 @@ export const toScheduleDraft = (
 });
 
 /**
- * Returns the next run times in Unix milliseconds, or the reason why there are none. It uses the same calculation as
+ * Returns the next run times in Unix milliseconds, or the reason why there are none, by form field. It uses the same calculation as
  * the cluster.
  */
 export const previewTicks = (
   draft: ScheduleDraft,
   nowMs: number,
-): { readonly at: readonly number[]; readonly problem: string | null } => {
+): { readonly at: readonly number[]; readonly problems: Partial<Record<'cron' | 'zone' | 'every', string>> } => {
   const timing = parseTiming(draft);
   if (timing === null)
-    return { at: [], problem: 'Enter a duration of at least one second, such as 30s, 15m, 6h or 7d.' };
+    return { at: [], problems: { every: 'Enter a duration of at least one second, such as 30s, 15m, 6h or 7d.' } };
+  if ('zone' in timing && tryOrNull(() => new Intl.DateTimeFormat('en', { timeZone: timing.zone })) === null)
+    return { at: [], problems: { zone: 'Enter a time zone such as Europe/Berlin, America/New_York or UTC.' } };
   try {
     const at = nextTicks(createTicks(timing, nowMs), nowMs, PREVIEW_COUNT);
-    return { at, problem: at.length === 0 ? 'This cron expression does not match any date.' : null };
+    return { at, problems: at.length === 0 ? { cron: 'This cron expression does not match any date.' } : {} };
   } catch (error) {
-    return { at: [], problem: error instanceof Error ? error.message : 'The cron expression is invalid.' };
+    return {
+      at: [],
+      problems: { [draft.timingType]: error instanceof Error ? error.message : 'The cron expression is invalid.' },
+    };
   }
 };
 
@@ -116,7 +122,7 @@ export const scheduleFormRules = (
     ...JOB_FORM.messages,
     name: 'Use letters, digits, ".", "_", ":" or "-", and start with a letter or digit.',
   },
-  check: (draft) => ({ ...JOB_FORM.check(draft), [draft.timingType]: previewTicks(draft, nowMs).problem }),
+  check: (draft) => ({ ...JOB_FORM.check(draft), ...previewTicks(draft, nowMs).problems }),
 });
 
 /** Builds the request of an edit. It keeps what the form does not show, and what the user has not changed. */

@@ -40,7 +40,7 @@ export const TimingFields = () => {
                 describeCron(draft.cron) ??
                 'Five fields (minute, hour, day, month, weekday), or six fields with seconds first.'
               }
-              externalError={preview.problem}
+              externalError={preview.problems.cron ?? null}
             />
             <FormText
               control={control}
@@ -48,6 +48,7 @@ export const TimingFields = () => {
               {...field}
               label="Time zone"
               hint="For example, Europe/Berlin, America/New_York or UTC."
+              externalError={preview.problems.zone ?? null}
             />
           </div>
           <div role="group" aria-label="Examples" className="flex flex-wrap gap-1">
@@ -65,7 +66,7 @@ export const TimingFields = () => {
           {...field}
           label="Interval"
           hint="For example, 30s, 15m, 6h or 7d. The interval starts when the schedule is created."
-          externalError={preview.problem}
+          externalError={preview.problems.every ?? null}
         />
       )}
       <Preview at={preview.at} />
