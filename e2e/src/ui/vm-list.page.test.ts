@@ -33,6 +33,7 @@ test.describe('the list of VMs', () => {
     await expect(getRow(page, 'legacy-erp')).toContainText(/unreachable.*app=customer-portal.*\+5/);
     await expect(getRow(page, 'legacy-erp').getByRole('button', { name: /Last known state: running/ })).toBeVisible();
     await expect(getRow(page, 'db1').getByRole('button', { name: /^Changes are pending/ })).toBeVisible();
+    await expect(page.getByText(/iB allocated to disks and snapshots/)).toBeVisible();
     await saveScreenshots(page, 'vm-list');
     const boxes = await getRows(page).evaluateAll((rows) => rows.map((row) => row.getBoundingClientRect().toJSON()));
     expect(boxes.filter(({ bottom }) => bottom <= 900).length).toBeGreaterThanOrEqual(18);

@@ -152,6 +152,6 @@ const formatTotals = ({ used, quota }: ListVmsOutput, isFiltered: boolean): stri
     formatPlural(used.vms, 'VM') + (used.vms >= 0.9 * quota.vms ? formatQuota(quota.vms) : ''),
     formatPlural(used.cpus, 'vCPU') + formatQuota(quota.cpus),
     `${formatBytes(used.memoryBytes)} memory${formatQuota(quota.memoryBytes, formatBytes)}`,
-    `${formatBytes(used.diskBytes)} disk${formatQuota(quota.diskBytes, formatBytes)}`,
+    `${formatBytes(used.diskBytes)} allocated to disks and snapshots${formatQuota(quota.diskBytes, formatBytes)}`,
   ].join(' · ');
 };

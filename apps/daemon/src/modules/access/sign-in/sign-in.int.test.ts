@@ -358,9 +358,13 @@ describe('two-factor authentication', () => {
       await errorCodeOf(() => replica1.service.account.confirmSecondFactor({ code: codeNow() }, requestBy(ada))),
     ).toBe('CONFLICT');
     await replica1.service.account.beginSecondFactor({ password: PASSWORD }, requestBy(ada));
-    expect(
-      await errorCodeOf(() => replica1.service.account.confirmSecondFactor({ code: codeNow() }, requestBy(ada))),
-    ).toBe('TWO_FACTOR_INVALID');
+    // The user has no recovery codes yet.
+    await expect(
+      replica1.service.account.confirmSecondFactor({ code: codeNow() }, requestBy(ada)),
+    ).rejects.toMatchObject({
+      code: 'TWO_FACTOR_INVALID',
+      hint: expect.not.stringContaining('recovery code'),
+    });
     expect(await trySignIn()).toBeNull();
   });
 });

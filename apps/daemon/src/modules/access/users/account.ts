@@ -179,6 +179,7 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
       if (step === null)
         throw new AppError('TWO_FACTOR_INVALID', {
           message: 'the authentication code does not match the new TOTP secret',
+          hint: 'Wait for the next six-digit code, and check the clock on your phone.',
         });
       return {
         ...credentials,
