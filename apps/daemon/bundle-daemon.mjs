@@ -12,7 +12,7 @@ const moduleSources = { commands: source('cli/program.ts'), release: source('cli
 
 /** The entry points of the daemon's threads and helper processes. */
 export const programSources = {
-  history: source('modules/cluster/history/store-program.ts'),
+  history: source('modules/monitoring/history/store-program.ts'),
   parser: source('main/parser-program.ts'),
   repository: source('main/repository-program.ts'),
 };

@@ -15,7 +15,8 @@ const HANDLES_POOL_PATHS = [
   /^apps\/agent\/src\/(?:backups|firmware|pools|repositories)\//,
   /^apps\/agent\/src\/vms\/(?:devices\/(?!tpm\.ts)|disk-|revert|saved-memory|snapshot-)/,
   /^apps\/daemon\/src\/modules\/cluster-backups\/(?:browse|snapshots)\//,
-  /^apps\/daemon\/src\/modules\/(?:hosts|monitoring|networks|nodes|projects|resources|site-recovery|storage|vm-backups|vms)\//,
+  /^apps\/daemon\/src\/modules\/(?:hosts|networks|nodes|projects|resources|site-recovery|storage|vm-backups|vms)\//,
+  /^apps\/daemon\/src\/modules\/monitoring\/(?:compute-history|health)\//,
   /^packages\/qemu\/src\/(?:backup\/|block-drivers\/file|disk|firmware\/small-volume|import\/|seed)/,
   /^packages\/restic\/src\/directory-/,
 ];

@@ -23,8 +23,8 @@ const check = (files) => checkImports(new Map(Object.entries({ ...FIXTURES, ...f
 describe('the import check', () => {
   it.each([
     [`${DAEMON}/modules/vms/state/x.ts`, "import { saga } from '../../cluster/join/saga';"],
-    [`${DAEMON}/modules/cluster/health/x.ts`, "import { saga } from '../join/saga';"],
-    [`${DAEMON}/modules/cluster/health/x.ts`, "import { leaf } from '@quorate/pki/leaf';"],
+    [`${DAEMON}/modules/cluster/status/x.ts`, "import { saga } from '../join/saga';"],
+    [`${DAEMON}/modules/cluster/status/x.ts`, "import { leaf } from '@quorate/pki/leaf';"],
     [`${DAEMON}/modules/jobs/x.test.ts`, "import { run } from '../../main/run';"],
     ['packages/etcd/src/x.int.test.ts', "import { leaf } from '@quorate/pki/leaf';"],
     ['apps/web/src/lib/x.ts', "import type { AppRouter } from '@quorate/daemon/router';"],

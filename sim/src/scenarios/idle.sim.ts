@@ -1,4 +1,4 @@
-/** Bounds the requests that an idle cluster sends to etcd. See the daemon's `modules/cluster/health/DESIGN.md`. */
+/** Bounds the requests that an idle cluster sends to etcd. See the daemon's `modules/cluster/status/DESIGN.md`. */
 import assert from 'node:assert/strict';
 import { createVm, startVmCluster } from '../cluster/vms';
 import { sleep } from '../kernel/world';

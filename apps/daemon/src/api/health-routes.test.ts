@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import type { Readiness } from '../modules/cluster/health/readiness';
+import type { Readiness } from '../modules/cluster/status/readiness';
 import { MAX_CONCURRENT_CHECKS } from './health-routes';
 import { type ServedPublic, servePublic } from './testing/serve-public';
 import { withMiddleware } from './testing/with-middleware';

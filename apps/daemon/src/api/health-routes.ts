@@ -7,7 +7,7 @@ import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import * as z from 'zod';
-import type { Readiness } from '../modules/cluster/health/readiness';
+import type { Readiness } from '../modules/cluster/status/readiness';
 import type { ApiServices } from '../platform/rpc/services';
 
 /** The schema of the response body of all health endpoints. */

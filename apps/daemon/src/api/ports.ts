@@ -8,6 +8,7 @@ import type { RecoveryService } from '../modules/cluster-backups/recovery/recove
 import type { ClusterRestore } from '../modules/cluster-backups/restore/service';
 import type { DataReplicaApi } from '../modules/data/module';
 import type { HostsReplicaApi } from '../modules/hosts/module';
+import type { MonitoringReplicaApi } from '../modules/monitoring/module';
 import type { NodesService } from '../modules/nodes/service';
 
 /** The operations that joining hosts and other replicas call on the replica listener. */
@@ -15,6 +16,7 @@ export type ReplicaPort = CertificatesReplicaApi &
   ClusterReplicaApi &
   DataReplicaApi &
   BackupReplicaApi &
+  MonitoringReplicaApi &
   HostsReplicaApi;
 /** The operations that nodes call on the replica listener. */
 export type NodesPort = NodesService['endpoints'];

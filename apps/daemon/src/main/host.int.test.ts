@@ -10,7 +10,7 @@ import { QUORATE_VERSION } from '@quorate/core/version';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type ReplicaPaths, resolvePaths } from '../config/paths';
-import type { CachedMember } from '../modules/cluster/health/member-cache';
+import type { CachedMember } from '../modules/cluster/status/member-cache';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
 import { resolveHost, toInstallPaths, toJoinHost, toJoinRequest } from './host';
 

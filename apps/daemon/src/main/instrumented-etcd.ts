@@ -15,10 +15,10 @@ import { systemClock } from '@quorate/kit/clock';
 import type { Closer } from '@quorate/kit/closer';
 import { createClusterClock } from '@quorate/kit/cluster-clock';
 import { createCaStore } from '../modules/certificates/ca-store';
-import { createExposition } from '../modules/cluster/metrics/exposition';
-import { createSampler, timeWrites } from '../modules/cluster/metrics/sampler';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
 import { createQueueList } from '../modules/jobs/queue/queue-settings';
+import { createExposition } from '../modules/monitoring/metrics/exposition';
+import { createSampler, timeWrites } from '../modules/monitoring/metrics/sampler';
 import { createWriteWindow } from '../platform/backpressure/write-window';
 import { trackConfirmedReads } from '../platform/store/local-reads';
 

@@ -18,7 +18,7 @@ import { openDataModule, startDataModule } from '../modules/data/module';
 import { createHostsReplicaApi, startHostsModule } from '../modules/hosts/module';
 import { type JobsModule, startJobsModule } from '../modules/jobs/module';
 import { startManifestsModule } from '../modules/manifests/module';
-import { startMonitoringModule } from '../modules/monitoring/module';
+import { openMonitoringModule, startMonitoringModule } from '../modules/monitoring/module';
 import { startNetworksModule } from '../modules/networks/module';
 import { startNodesModule } from '../modules/nodes/module';
 import { startProjectsModule } from '../modules/projects/module';
@@ -76,11 +76,12 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
       lines: runLog.lines,
       requireReplaceableData: (options) => requireReplaceableData(paths, options),
     },
-    loadHistoryProgram: () => context.readProgram('history'),
     canServeInstaller: () => canServePackage(context.programDir),
     mayRestart: () => requireRestartable(paths, systemClock.now()),
     certificates,
   });
+  const loadHistoryProgram = () => context.readProgram('history');
+  const monitoring = openMonitoringModule(context, { supervisor, loadHistoryProgram });
   const backup = openBackupModule(context, {
     runLog,
     binary: host.binary,
@@ -99,7 +100,7 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
     isRestoring: backup.restore.isInProgress,
     findImagesUsing: (file, callSignal) => imagesUsingFile(context.resources, file, callSignal),
   });
-  return { certificates, cluster, backup, data };
+  return { certificates, cluster, monitoring, backup, data };
 };
 /** The modules that `openModules` creates. */
 export type Modules = ReturnType<typeof openModules>;
@@ -107,7 +108,7 @@ export type Modules = ReturnType<typeof openModules>;
 /** Returns the handlers that the replica listener serves. */
 export const createReplicaApi = (
   context: ReplicaContext,
-  { certificates, cluster, data, backup }: Modules,
+  { certificates, cluster, data, backup, monitoring }: Modules,
   { handleAnnouncement }: Pick<AddressesService, 'handleAnnouncement'>,
 ): ReplicaPort => ({
   ...certificates.replicaApi,
@@ -117,6 +118,7 @@ export const createReplicaApi = (
   }),
   ...data.replicaApi,
   ...backup.replicaApi,
+  ...monitoring.replicaApi,
   ...createHostsReplicaApi(context),
 });
 
@@ -147,6 +149,9 @@ export const startModules = (
     certificates: modules.certificates,
     cluster: modules.cluster,
     data: modules.data,
+    monitoring: modules.monitoring,
+    moduleMetrics: async (): Promise<string> =>
+      (await Promise.all([guests.metricsText(), platform.metricsText()])).join(''),
     backup,
     jobs,
     parsing,
@@ -154,8 +159,6 @@ export const startModules = (
   });
   const cluster = startClusterModule(context, modules.cluster, {
     isStopping,
-    moduleMetrics: async (): Promise<string> =>
-      (await Promise.all([guests.metricsText(), platform.metricsText()])).join(''),
     listHostedVms: guests.listHostedVms,
     listFilesOnlyOn: modules.data.files.internalApi.listOnlyOn,
     storageGuards: guests.storageGuards,
@@ -187,10 +190,11 @@ export const startModules = (
   };
 };
 
-type GuestModulesDeps = Pick<Modules, 'certificates' | 'cluster' | 'data'> &
+type GuestModulesDeps = Pick<Modules, 'certificates' | 'cluster' | 'data' | 'monitoring'> &
   Pick<RunOptions, 'startRepositoryThread'> & {
     readonly backup: ReturnType<typeof startBackupModule>;
     readonly jobs: JobsModule;
+    readonly moduleMetrics: () => Promise<string>;
     readonly parsing: Parsing;
   };
 
@@ -206,7 +210,7 @@ const startGuestModules = (context: ReplicaContext, { backup, ...given }: GuestM
   const nodes = startNodesModule(context, given);
   const base = { ...given, nodes, queue: given.jobs.queue, snapshots: backup.snapshots, storageGuards };
   const storage = startStorageModule(context, base);
-  const monitoring = startMonitoringModule(context, { ...base, storage });
+  const monitoring = startMonitoringModule(context, given.monitoring, { ...base, storage });
   const deps = { ...base, storage, publishProblems: monitoring.publishProblems };
   const projects = startProjectsModule(context, deps);
   const networks = startNetworksModule(context, deps);

@@ -4,8 +4,8 @@
  */
 import { systemClock } from '@quorate/kit/clock';
 import { removeFence } from '../modules/cluster/corruption/fence';
-import { type CachedMember, writeMemberCache } from '../modules/cluster/health/member-cache';
 import { type JoinedIdentity, readPendingJoin, runJoin } from '../modules/cluster/join/run-join';
+import { type CachedMember, writeMemberCache } from '../modules/cluster/status/member-cache';
 import { observeBoot } from '../modules/cluster/supervisor/boot-facts';
 import { planBoot } from '../modules/cluster/supervisor/boot-plan';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';

@@ -10,7 +10,7 @@ import { readLatestWrites } from '@quorate/etcd/database-file';
 import { databaseFilePath } from '@quorate/etcd/etcd-data';
 import { pathExists } from '@quorate/kit/atomic-file';
 import type { ReplicaPaths } from '../config/paths';
-import { readMemberCache } from '../modules/cluster/health/member-cache';
+import { readMemberCache } from '../modules/cluster/status/member-cache';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
 import { keys, keysForKind } from '../platform/store/keys';
 

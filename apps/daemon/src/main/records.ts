@@ -7,6 +7,7 @@ import { backupRecords } from '../modules/cluster-backups/records';
 import { dataRecords } from '../modules/data/records';
 import { hostsRecords } from '../modules/hosts/records';
 import { jobsRecords } from '../modules/jobs/records';
+import { monitoringRecords } from '../modules/monitoring/records';
 import { networksRecords } from '../modules/networks/records';
 import { projectsRecords } from '../modules/projects/records';
 import { resourcesRecords } from '../modules/resources/records';
@@ -30,5 +31,6 @@ export const validateRecord = createRecordCheck({
   ...resourcesRecords,
   ...projectsRecords,
   ...networksRecords,
+  ...monitoringRecords,
   ...hostsRecords,
 });

@@ -23,7 +23,7 @@ import { readClusterCa } from '@quorate/pki/ca-files';
 import { readTrust } from '@quorate/pki/ca-trust';
 import type { ReplicaPaths } from '../config/paths';
 import { openReplicaClient } from '../modules/certificates/keyring';
-import { type CachedMember, readMemberCache } from '../modules/cluster/health/member-cache';
+import { type CachedMember, readMemberCache } from '../modules/cluster/status/member-cache';
 import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
 import { getPkiDir } from '../modules/cluster/supervisor/prepare-member';
 import { fetchGeneration } from '../modules/cluster-backups/recovery/fence';

@@ -1,7 +1,7 @@
 import { type IncidentFacts, NO_INCIDENT_FACTS } from '@quorate/core/incidents/causes';
 import type { NetworkFault } from '@quorate/core/nodes/network-faults';
 import { createAddressBook } from '../modules/cluster/addresses/address-book';
-import type { ClusterFacts } from '../modules/cluster/health/cluster-facts';
+import type { ClusterFacts } from '../modules/cluster/status/cluster-facts';
 
 type ReportedState = {
   memberId: string;

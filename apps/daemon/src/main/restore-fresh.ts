@@ -23,7 +23,7 @@ import { randomHex } from '@quorate/kit/ids';
 import { listKeyIds, parseClusterKey, readClusterKey, type StoredClusterKey } from '@quorate/pki/cluster-key';
 import { checkKit } from '@quorate/pki/recovery-kit';
 import { createRecoveryKitStore } from '../modules/certificates/recovery-kit-store';
-import { readMemberCache } from '../modules/cluster/health/member-cache';
+import { readMemberCache } from '../modules/cluster/status/member-cache';
 import {
   checkRestoreTarget,
   type FreshRestoreDeps,

@@ -22,7 +22,7 @@ import { parseClusterCa } from '@quorate/pki/ca';
 import { readTrust } from '@quorate/pki/ca-trust';
 import { leafFiles } from '@quorate/pki/leaf-files';
 import { type ReplicaPaths, resolvePaths } from '../config/paths';
-import { readMemberCache } from '../modules/cluster/health/member-cache';
+import { readMemberCache } from '../modules/cluster/status/member-cache';
 import { readIdentity } from '../modules/cluster/supervisor/identity';
 import { getPkiDir } from '../modules/cluster/supervisor/prepare-member';
 import { type ReplicaFile, readReplicaFile } from './replica-agent';

@@ -18,11 +18,11 @@ import { startAddressesService } from '../modules/cluster/addresses/service';
 import { disconnectFormerMembers } from '../modules/cluster/membership/disconnect-removed-members';
 import { publishCertificateSerials, writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { watchDepartures } from '../modules/cluster/membership/service';
-import { SAMPLE_INTERVAL_MS } from '../modules/cluster/metrics/sampler';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
 import { transferLeadershipBeforeStop } from '../modules/cluster/supervisor/transfer-leadership';
 import { listVirtualUrls } from '../modules/cluster/supervisor/urls';
 import { stopEtcdForDataSwitch } from '../modules/cluster-backups/restore/service';
+import { SAMPLE_INTERVAL_MS } from '../modules/monitoring/metrics/sampler';
 import { awaitJoinOutcome, completeStartup } from './complete-startup';
 import { recordDataVolume } from './data-volume';
 import { removeRetiredUpgradeFiles, watchEtcdVersions } from './installed-etcd';
@@ -147,8 +147,8 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
 };
 
 /** Starts the background work of a serving replica, and reports that the replica is ready. */
-const beginServing = async (deps: ServeDeps, { certificates, cluster }: Modules): Promise<void> => {
-  const { active, alerts, corruption, duties } = cluster;
+const beginServing = async (deps: ServeDeps, { certificates, cluster, monitoring }: Modules): Promise<void> => {
+  const { active, corruption, duties } = cluster;
   const { context, runLog } = deps;
   const { logger, signal } = context;
   const createStatusUpdater = (callSignal: AbortSignal) =>
@@ -166,7 +166,7 @@ const beginServing = async (deps: ServeDeps, { certificates, cluster }: Modules)
   startRevocationLoops(deps);
   duties.startLeadershipLoop();
   active.start(() => renewCertificates(deps));
-  alerts.watch();
+  monitoring.alerts.watch();
   certificates.follow(() => renewCertificates(deps));
   context.setServing();
   runLog.step('ready');

@@ -9,7 +9,7 @@ import { openDownload, sendOutgoing } from '@quorate/kit/outgoing-request';
 import { parseProxySettings } from '@quorate/kit/proxy-settings';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { createProviderFetch } from '../../modules/access/oidc/provider-fetch';
-import { sendAlert } from '../../modules/cluster/alerts/send';
+import { sendAlert } from '../../modules/monitoring/alerts/send';
 
 export type Targets = {
   readonly web: string;

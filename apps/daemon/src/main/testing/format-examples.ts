@@ -8,7 +8,7 @@ import { createMountStore } from '@quorate/host/service/disks/mounts';
 import { createNetworkFiles, withConfigFile } from '@quorate/host/service/network/files';
 import { addSample, createSummary } from '@quorate/kit/metric-summary';
 import { stringify } from 'yaml';
-import { createHistoryStore } from '../../modules/cluster/history/store';
+import { createHistoryStore } from '../../modules/monitoring/history/store';
 import { toDocument } from './manifest-client';
 
 export const HISTORY_TIME_MS = Date.parse('2026-01-01T00:00Z');

@@ -5,24 +5,20 @@ import type { AuditLog } from '../../platform/audit/audit-log';
 import type { ContextOf } from '../../platform/context';
 import type { CertificatesModule } from '../certificates/module';
 import type { AddressesService } from './addresses/service';
-import { createAlertsService } from './alerts/service';
 import { createCorruptionService } from './corruption/service';
 import { defineCompactJob } from './database/jobs/maintenance-compact';
 import { defineDefragmentJob } from './database/jobs/maintenance-defragment';
 import { createMaintenanceService } from './database/service';
-import { createDiagnosticsService } from './diagnostics/service';
 import { createHostChecks, type HostChecksDeps } from './duties/hosted-vms';
 import { createDutiesService } from './duties/service';
-import type { startDiskMonitor } from './health/disk-monitor';
-import type { Observer } from './health/observer';
-import { type PendingWorkMonitor, startPendingWorkLoops } from './health/pending-work';
-import { checkReadiness } from './health/readiness';
-import { startHistoryService } from './history/service';
 import { createJoinService } from './join/service';
 import { reportPeerConnections } from './membership/disconnect-removed-members';
 import { createMembershipService } from './membership/service';
 import { createClusterView } from './membership/view';
-import { createMetricsService } from './metrics/service';
+import type { startDiskMonitor } from './status/disk-monitor';
+import type { Observer } from './status/observer';
+import { type PendingWorkMonitor, startPendingWorkLoops } from './status/pending-work';
+import { checkReadiness } from './status/readiness';
 import type { EtcdSupervisor, SupervisorState } from './supervisor/etcd-supervisor';
 import { classifyEtcdExit, getCrashLoopError, getEtcdPid } from './supervisor/supervisor-state';
 import type { SuspensionService } from './suspension/suspension';
@@ -33,25 +29,21 @@ type JoinDeps = Parameters<typeof createJoinService>[1];
 
 export type ClusterContext = ContextOf<
   | typeof checkReadiness
-  | typeof createMetricsService
   | typeof startPendingWorkLoops
   | typeof createVirtualIpService
-  | typeof createAlertsService
   | typeof createCorruptionService
-  | typeof createDiagnosticsService
   | typeof createDutiesService
-  | typeof startHistoryService
   | typeof createJoinService
   | typeof createMaintenanceService
   | typeof createMembershipService
   | typeof createUpgradeService
 > &
-  Pick<JoinDeps, 'clusterKeyText'> &
-  Pick<Parameters<typeof createDiagnosticsService>[1], 'logTail'> & {
+  Pick<JoinDeps, 'clusterKeyText'> & {
     readonly auditLog: AuditLog;
     readonly disks: ReturnType<typeof startDiskMonitor>;
     readonly supervisorState: () => SupervisorState | null;
     readonly observer: Observer;
+    readonly sampler: Pick<JoinDeps['statusSources'], 'links'>;
     readonly suspension: SuspensionService;
     readonly pendingWork: PendingWorkMonitor;
   };
@@ -68,7 +60,6 @@ type ClusterDeps = Pick<JoinDeps, 'canServeInstaller' | 'wakeMembership'> & {
   readonly mayRestart: UpgradeDeps['mayRestart'];
   readonly requireCompatibleEtcd: UpgradeDeps['requireCompatibleEtcd'];
   readonly certificates: Pick<CertificatesModule, 'listLocal'>;
-  readonly loadHistoryProgram: Parameters<typeof startHistoryService>[1];
 };
 
 /** Creates the services of the cluster module. `startClusterModule` starts the loops that depend on other modules. */
@@ -124,11 +115,8 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
   });
   return {
     active: createVirtualIpService(context),
-    alerts: createAlertsService(context),
     corruption,
-    diagnostics: createDiagnosticsService(context, { logTail: context.logTail, etcdProcess: supervisor.process }),
     duties,
-    history: startHistoryService(context, deps.loadHistoryProgram),
     join,
     maintenance,
     membership,
@@ -162,24 +150,19 @@ export const createClusterReplicaApi = (
     defragment: maintenance.defragment,
     fitness: duties.fitness,
     handOver: membership.handOver,
-    log: cluster.diagnostics.localLog,
     peerConnections: (caller: { readonly memberName: string }) =>
       reportPeerConnections({ observer: context.observer, etcdPid: getEtcdPid(context.supervisorState()) }, caller),
     programs: upgrades.programs,
     rejoin: membership.rejoins.handleRequest,
     restart: duties.handleRestartRequest,
     releaseActive: cluster.active.releaseForPeer,
-    history: cluster.history.handleRequest,
     tunnel: membership.openStandbyTunnel,
-    vitals: cluster.diagnostics.localHostStats,
     handleAddressAnnouncement: handleAnnouncement,
   };
 };
 export type ClusterReplicaApi = ReturnType<typeof createClusterReplicaApi>;
 
 type StartDeps = Pick<ClusterDeps, 'isStopping'> & {
-  /** Returns the Prometheus metrics of higher modules. */
-  readonly moduleMetrics: () => Promise<string>;
   readonly listHostedVms: HostChecksDeps['listHostedVms'];
   readonly listFilesOnlyOn: HostChecksDeps['listFilesOnlyOn'];
   readonly storageGuards: HostChecksDeps['storageGuards'];
@@ -206,7 +189,6 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
     jobKinds: [defineCompactJob({ etcd }), defineDefragmentJob(maintenance.startOperation)],
     services: {
       active,
-      alerts: cluster.alerts,
       cluster: {
         ...membership,
         ...createClusterView(observer),
@@ -216,14 +198,12 @@ export const startClusterModule = (context: ClusterContext, cluster: ClusterModu
         takeOver: context.suspension.takeOver,
       },
       database: maintenance,
-      diagnostics: { ...cluster.diagnostics, trends: cluster.history.trends },
       duties: { ...cluster.duties, rebootSafe },
       health: {
         check: (signal: AbortSignal) =>
           checkReadiness(context, { isStopping: deps.isStopping, isActive: active.isActive }, signal),
       },
       host: join.host,
-      metrics: createMetricsService(context, deps.moduleMetrics),
       adopt: join.adopt,
       rejoins: membership.rejoins,
       tokens: join.tokens,

@@ -3,7 +3,6 @@ import { JoinRecordSchema } from '@quorate/core/join/join-record';
 import { RejoinRecordSchema } from '@quorate/core/join/rejoin';
 import { SuspensionRecordSchema } from '@quorate/core/suspension/lineage';
 import { createDecoder, type RecordDecoders } from '../../platform/store/record-decoders';
-import { channelCodec } from './alerts/store';
 import { CorruptMemberRecordSchema } from './corruption/store';
 import { ReplicaRecordSchema } from './definitions/replica';
 import { JoinTokenRecordSchema } from './join/tokens-store';
@@ -17,5 +16,4 @@ export const clusterRecords = {
   'join-tokens': createDecoder(JoinTokenRecordSchema),
   joins: createDecoder(JoinRecordSchema),
   'maintenance/corrupt': createDecoder(CorruptMemberRecordSchema),
-  'alerts/channels': channelCodec.decode,
 } satisfies RecordDecoders;

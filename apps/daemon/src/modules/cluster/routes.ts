@@ -1,11 +1,9 @@
-import { alertsRouter, incidentsRouter } from './alerts/router';
 import { databaseRouter } from './database/router';
-import { diagnosticsRouter } from './diagnostics/router';
-import type { Readiness } from './health/readiness';
 import { hostRouter } from './join/host-router';
 import { joinTokensRouter } from './join/tokens-router';
 import { clusterRouter } from './router';
 import { setupRouter } from './setup/router';
+import type { Readiness } from './status/readiness';
 import type { VirtualIpService } from './virtual-ip/service';
 
 declare module '../../platform/rpc/services' {
@@ -22,7 +20,4 @@ export const clusterRoutes = {
   setup: setupRouter,
   joinTokens: joinTokensRouter,
   database: databaseRouter,
-  alerts: alertsRouter,
-  incidents: incidentsRouter,
-  diagnostics: diagnosticsRouter,
 };

@@ -1,18 +1,51 @@
-/** The entry point of the monitoring module, which has the health checks and the metrics of VMs, nodes and pools. */
+/** The entry point of the monitoring module, which has health checks, incidents, alerts, metrics and diagnostics. */
 import type { ContextOf } from '../../platform/context';
-import type { ClusterModule } from '../cluster/module';
+import type { EtcdSupervisor } from '../cluster/supervisor/etcd-supervisor';
 import type { NodesModule } from '../nodes/module';
 import type { StorageModule } from '../storage/module';
+import { createAlertsService } from './alerts/service';
+import { startComputeHistory } from './compute-history/service';
+import { createDiagnosticsService } from './diagnostics/service';
 import { startReadinessChecks } from './health/readiness';
 import { startComputeHealth } from './health/service';
-import { startComputeHistory } from './history/service';
+import { startHistoryService } from './history/service';
+import { createMetricsService } from './metrics/service';
 
-type MonitoringDeps = { readonly cluster: ClusterModule; readonly nodes: NodesModule; readonly storage: StorageModule };
+type OpenContext = ContextOf<
+  typeof createAlertsService | typeof createDiagnosticsService | typeof startHistoryService
+> &
+  Pick<Parameters<typeof createDiagnosticsService>[1], 'logTail'>;
+
+type OpenDeps = {
+  readonly supervisor: Pick<EtcdSupervisor, 'process'>;
+  readonly loadHistoryProgram: Parameters<typeof startHistoryService>[1];
+};
+
+/** Creates the parts that work without quorum: alerts, diagnostics and the metrics history. */
+export const openMonitoringModule = (context: OpenContext, { supervisor, loadHistoryProgram }: OpenDeps) => {
+  const alerts = createAlertsService(context);
+  const diagnostics = createDiagnosticsService(context, { logTail: context.logTail, etcdProcess: supervisor.process });
+  const history = startHistoryService(context, loadHistoryProgram);
+  const replicaApi = { history: history.handleRequest, log: diagnostics.localLog, vitals: diagnostics.localHostStats };
+  return { alerts, diagnostics, history, replicaApi };
+};
+export type MonitoringModule = ReturnType<typeof openMonitoringModule>;
+export type MonitoringReplicaApi = MonitoringModule['replicaApi'];
+
+type StartDeps = {
+  readonly nodes: NodesModule;
+  readonly storage: StorageModule;
+  /** Returns the Prometheus metrics of all modules. */
+  readonly moduleMetrics: () => Promise<string>;
+};
 
 /** Starts before the modules that it observes, because they publish their problems through it. */
 export const startMonitoringModule = (
-  context: ContextOf<typeof startComputeHealth | typeof startComputeHistory | typeof startReadinessChecks>,
-  { cluster, nodes, storage: { pools } }: MonitoringDeps,
+  context: ContextOf<
+    typeof startComputeHealth | typeof startComputeHistory | typeof startReadinessChecks | typeof createMetricsService
+  >,
+  { alerts, diagnostics, history }: MonitoringModule,
+  { nodes, storage: { pools }, moduleMetrics }: StartDeps,
 ) => {
   const { links } = nodes;
   const health = startComputeHealth(context, {
@@ -22,8 +55,8 @@ export const startMonitoringModule = (
     findUnavailableImages: pools.findUnavailableImages,
   });
   startReadinessChecks(context, { links, nodes: nodes.lastOrNone });
-  const history = startComputeHistory(context, {
-    history: cluster.history,
+  const computeHistory = startComputeHistory(context, {
+    history,
     links,
     listNodes: nodes.all,
     listCachedNodes: nodes.lastOrNone,
@@ -32,7 +65,12 @@ export const startMonitoringModule = (
   });
   return {
     publishProblems: health.publish,
-    metricsText: async () => (await history.metricsText()) + (await health.metricsText()),
-    services: { history: history.api },
+    metricsText: async () => (await computeHistory.metricsText()) + (await health.metricsText()),
+    services: {
+      alerts,
+      diagnostics: { ...diagnostics, trends: history.trends },
+      history: computeHistory.api,
+      metrics: createMetricsService(context, moduleMetrics),
+    },
   };
 };

@@ -3,7 +3,7 @@ import { findCutLinks } from '@quorate/core/cluster/partitions';
 import { reportQuorum, toQuorumMember } from '@quorate/core/cluster/quorum';
 import type { SimulateInput, SimulateOutput } from '@quorate/core/cluster/reports';
 import { simulateCluster } from '@quorate/core/cluster/simulate-cluster';
-import type { Observer } from '../health/observer';
+import type { Observer } from '../status/observer';
 
 export type ClusterView = {
   /** Returns this replica's current view from memory. Makes no etcd call, and so works without quorum. */

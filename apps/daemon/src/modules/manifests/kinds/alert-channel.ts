@@ -1,6 +1,6 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { buildChannelRecord } from '../../cluster/alerts/channels';
-import { createAlertsStore } from '../../cluster/alerts/store';
+import { buildChannelRecord } from '../../monitoring/alerts/channels';
+import { createAlertsStore } from '../../monitoring/alerts/store';
 import type { Described, KindHandler } from '../kind-handler';
 
 const putChannel = ({ name, spec }: Described<'AlertChannel'>) => [

@@ -1,7 +1,7 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { expect, it, vi } from 'vitest';
-import { makeEtcdStatus } from '../health/testing/fake-facts';
+import { makeEtcdStatus } from '../../cluster/status/testing/fake-facts';
 import { createSampler, type EtcdSample } from './sampler';
 
 const MINUTE_MS = 60_000;

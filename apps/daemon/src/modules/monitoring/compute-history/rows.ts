@@ -2,8 +2,8 @@
 import { POOL_METRICS } from '@quorate/core/api/history-metrics';
 import type { HistoryRow } from '@quorate/core/history/wire';
 import { addSample, createSummary } from '@quorate/kit/metric-summary';
-import type { HostReport } from '../../cluster/history/collector';
 import type { PoolUsage } from '../health/pool-monitor';
+import type { HostReport } from '../history/collector';
 import { getPoolSubject } from './queries';
 
 type FindVm = (id: string) => { readonly name: string; readonly nodes: readonly string[] } | undefined;

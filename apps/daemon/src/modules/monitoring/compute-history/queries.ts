@@ -12,10 +12,10 @@ import { vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { MINUTE_MS } from '@quorate/core/history/grid';
 import type { PoolLocation } from '@quorate/core/vms/vm';
-import type { HistoryService } from '../../cluster/history/service';
 import { notFoundError } from '../../resources/api/writer';
 import type { VmsStore } from '../../resources/definitions/vm';
 import type { KnownPool } from '../../storage/pools/deps';
+import type { HistoryService } from '../history/service';
 
 type QueriesDeps = {
   readonly history: Pick<HistoryService, 'listLoads' | 'offReason' | 'read' | 'readHostedVms'>;
