@@ -28,6 +28,7 @@ const WORKSPACES = {
       'modules/cluster',
       'modules/data',
       'modules/cluster-backups',
+      'modules/cluster-restore',
       'modules/resources',
       'modules/nodes',
       'modules/storage',

@@ -248,7 +248,7 @@ export const mutations = {
   'ignores-local-only': { ...procedures, original: 'meta?.localOnly === true && !ctx.isLocal', replacement: 'false' },
   'ignores-token-scope': { ...procedures, original: 'scopeAllows(actor.scopes, scope)', replacement: 'true' },
   'returns-old-records': {
-    file: 'apps/daemon/src/modules/cluster-backups/review/apply-review.ts',
+    file: 'apps/daemon/src/modules/cluster-restore/review/apply-review.ts',
     original: 'await writeInBatches(context, plan.kept.writes, null);',
     replacement: '',
     scenario: 'a restore returns no access and sends nothing out, unless an administrator rolls a record back',

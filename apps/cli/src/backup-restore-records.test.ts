@@ -2,7 +2,7 @@
 
 import type { PlannedRecord, RecordRestore, RecordRestorePlan } from '@quorate/core/api/record-restore';
 import { AppError } from '@quorate/core/errors/app-error';
-import type { RecordRestoreService } from '@quorate/daemon/modules/cluster-backups/record-restore/record-restore';
+import type { RecordRestoreService } from '@quorate/daemon/modules/cluster-restore/record-restore/record-restore';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { useStubReplica } from './testing/stub-replica';
 import { formatRecordRestorePlan, formatRecordRestores } from './view/record-restore';

@@ -2,7 +2,7 @@
 import type { Task } from '@quorate/core/api/tasks';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ClusterShutdown } from '@quorate/core/hosts/shutdown';
-import { restoreReview } from '@quorate/daemon/modules/cluster-backups/review/testing/reviews';
+import { restoreReview } from '@quorate/daemon/modules/cluster-restore/review/testing/reviews';
 import { describe, expect, it } from 'vitest';
 import { task } from './testing/samples';
 import { useSimulatedReplica } from './testing/simulated-replica';

@@ -1,4 +1,4 @@
-/** Checks the invariants of the hold after a restore. They are listed in the daemon's `cluster-backups/review/DESIGN.md`. */
+/** Checks the invariants of the hold after a restore. They are listed in the daemon's `cluster-restore/review/DESIGN.md`. */
 
 import assert from 'node:assert/strict';
 import { toClientError } from '@quorate/client/client-error';

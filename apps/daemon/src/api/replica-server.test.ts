@@ -20,7 +20,7 @@ import { identifyPeer } from '@quorate/pki/chain';
 import { fetchPinnedCa, pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import type { KeyAndCert } from '@quorate/pki/types';
 import { afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { makeReport } from '../modules/cluster-backups/recovery/testing/fake-survivors';
+import { makeReport } from '../modules/cluster-restore/recovery/testing/fake-survivors';
 import type { TcpServer } from './http/tcp-server';
 import type { NodesPort, ReplicaPort, RestoreReplicaPort } from './ports';
 import { createReplicaServer, type ReplicaServerDeps } from './replica-server';

@@ -7,6 +7,7 @@ import { accessRoutes } from '../modules/access/routes';
 import { certificatesRoutes } from '../modules/certificates/routes';
 import { clusterRoutes } from '../modules/cluster/routes';
 import { backupRoutes } from '../modules/cluster-backups/routes';
+import { restoreRoutes } from '../modules/cluster-restore/routes';
 import { dataRoutes } from '../modules/data/routes';
 import { hostsRoutes } from '../modules/hosts/routes';
 import { jobsRoutes } from '../modules/jobs/routes';
@@ -32,6 +33,7 @@ const routes = {
   ...platformRoutes,
   ...jobsRoutes,
   ...backupRoutes,
+  ...restoreRoutes,
   ...dataRoutes,
   ...storageRoutes,
   ...projectsRoutes,

@@ -22,9 +22,9 @@ import {
   type RecoverHost,
   recordCompletedRecovery,
 } from '../main/recover-host';
-import { dismissNewerGeneration } from '../modules/cluster-backups/recovery/generation-evidence';
-import { recoverMember } from '../modules/cluster-backups/recovery/recover-member';
-import { type RecoveryState, readRecoveryState } from '../modules/cluster-backups/recovery/recovery-state';
+import { dismissNewerGeneration } from '../modules/cluster-restore/recovery/generation-evidence';
+import { recoverMember } from '../modules/cluster-restore/recovery/recover-member';
+import { type RecoveryState, readRecoveryState } from '../modules/cluster-restore/recovery/recovery-state';
 import { requireConfirmation } from './confirm';
 import { type ConfigOptions, loadConfigForWriting, withConfigOptions } from './options';
 import { runCommand } from './print-error';

@@ -14,14 +14,14 @@ import { type FollowDeps, fetchCaKey, fetchClusterKey, followJoin } from '../mod
 import { writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
 import { startSuspensionService } from '../modules/cluster/suspension/service';
-import { reviewLossyRecovery } from '../modules/cluster-backups/recovery/review-recovery';
-import { auditRecoveryAtStartup, findRecoveryOfGeneration } from '../modules/cluster-backups/recovery/service';
-import { reviewRestoreAtStartup } from '../modules/cluster-backups/restore/review-at-startup';
+import { reviewLossyRecovery } from '../modules/cluster-restore/recovery/review-recovery';
+import { auditRecoveryAtStartup, findRecoveryOfGeneration } from '../modules/cluster-restore/recovery/service';
+import { reviewRestoreAtStartup } from '../modules/cluster-restore/restore/review-at-startup';
 import {
   finalizeRestoreAtStartup,
   isRestoredInPlace,
   markRestoreDone,
-} from '../modules/cluster-backups/restore/service';
+} from '../modules/cluster-restore/restore/service';
 import { recordPushedJoinSuccess } from './pushed-join-options';
 import { reconcileLocalCa, resolveClusterKey, saveReceivedClusterKey } from './reconcile-keys';
 import { validateRecord } from './records';

@@ -17,7 +17,7 @@ import { type PublicTls, readServerCertificate } from '../modules/certificates/p
 import type { AddressesService } from '../modules/cluster/addresses/service';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
 import { parseListenAddress } from '../modules/cluster/supervisor/urls';
-import { isUnfinalized } from '../modules/cluster-backups/restore/journal-status';
+import { isUnfinalized } from '../modules/cluster-restore/restore/journal-status';
 import type { ApiServices } from '../platform/rpc/services';
 import type { ReplicaContext } from './replica-context';
 import type { RunOptions } from './run-options';

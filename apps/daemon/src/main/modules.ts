@@ -13,7 +13,9 @@ import type { AddressesService } from '../modules/cluster/addresses/service';
 import { createClusterReplicaApi, openClusterModule, startClusterModule } from '../modules/cluster/module';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
-import { openBackupModule, startBackupModule } from '../modules/cluster-backups/module';
+import { createBackupReplicaApi, startBackupModule } from '../modules/cluster-backups/module';
+import { openRestoreModule, startRestoreModule } from '../modules/cluster-restore/module';
+import { startCredentialUploads } from '../modules/cluster-restore/review/off-site-credentials';
 import { openDataModule, startDataModule } from '../modules/data/module';
 import { createHostsReplicaApi, startHostsModule } from '../modules/hosts/module';
 import { type JobsModule, startJobsModule } from '../modules/jobs/module';
@@ -82,7 +84,7 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
   });
   const loadHistoryProgram = () => context.readProgram('history');
   const monitoring = openMonitoringModule(context, { supervisor, loadHistoryProgram });
-  const backup = openBackupModule(context, {
+  const clusterRestore = openRestoreModule(context, {
     runLog,
     binary: host.binary,
     etcdVersion: host.etcdVersion,
@@ -97,10 +99,10 @@ export const openModules = (context: ReplicaContext, deps: OpenDeps) => {
     },
   });
   const data = openDataModule(context, {
-    isRestoring: backup.restore.isInProgress,
+    isRestoring: clusterRestore.restore.isInProgress,
     findImagesUsing: (file, callSignal) => imagesUsingFile(context.resources, file, callSignal),
   });
-  return { certificates, cluster, monitoring, backup, data };
+  return { certificates, cluster, monitoring, clusterRestore, data };
 };
 /** The modules that `openModules` creates. */
 export type Modules = ReturnType<typeof openModules>;
@@ -108,7 +110,7 @@ export type Modules = ReturnType<typeof openModules>;
 /** Returns the handlers that the replica listener serves. */
 export const createReplicaApi = (
   context: ReplicaContext,
-  { certificates, cluster, data, backup, monitoring }: Modules,
+  { certificates, cluster, data, monitoring }: Modules,
   { handleAnnouncement }: Pick<AddressesService, 'handleAnnouncement'>,
 ): ReplicaPort => ({
   ...certificates.replicaApi,
@@ -117,7 +119,7 @@ export const createReplicaApi = (
     requireNoRotation: certificates.ca.requireNoRotation,
   }),
   ...data.replicaApi,
-  ...backup.replicaApi,
+  ...createBackupReplicaApi(context),
   ...monitoring.replicaApi,
   ...createHostsReplicaApi(context),
 });
@@ -133,8 +135,10 @@ export const startModules = (
 ): ApiServices => {
   const jobs = startJobsModule(context);
   const { queue } = jobs;
-  const backup = startBackupModule(context, modules.backup, {
+  const backup = startBackupModule(context, {
     queue,
+    isRestoring: modules.clusterRestore.restore.isInProgress,
+    startCredentialUploads,
     validateRecord,
     readKitStatus: async (signal) => {
       const kit = (await modules.certificates.kits.state(signal)).problem;
@@ -142,6 +146,7 @@ export const startModules = (
     },
     listVmsRestoringFrom: (location, signal) => listVmsRestoringFrom(context.resources, location, signal),
   });
+  const restore = startRestoreModule(context, modules.clusterRestore, { queue, withSnapshot: backup.withSnapshot });
   const cpu = createCpuLimiter({ clock: context.clock, getProject: createProjectFinder(context) });
   const loadProgram = () => context.readProgram('parser');
   const parsing = createParsing({ clock: context.clock, signal: context.signal, cpu, loadProgram });
@@ -164,7 +169,7 @@ export const startModules = (
     storageGuards: guests.storageGuards,
   });
   const platform = startPlatform(context, {
-    isFinalizingRestore: modules.backup.restore.isFinalizing,
+    isFinalizingRestore: modules.clusterRestore.restore.isFinalizing,
     secrets: secretFieldsByProcedure(),
   });
   const data = startDataModule({ ...context, historyId: platform.historyId }, modules.data);
@@ -182,6 +187,7 @@ export const startModules = (
     ...cluster.services,
     ...data.services,
     ...backup.services,
+    ...restore.services,
     ...guests.services,
     ...startSetup(context, { host, pushedJoin: modules.cluster.join.host, networks: guests.services.networks }),
     ...startManifestsModule(context, { queue, parsing }).services,

@@ -4,6 +4,7 @@ import { accessRecords } from '../modules/access/records';
 import { certificatesRecords } from '../modules/certificates/records';
 import { clusterRecords } from '../modules/cluster/records';
 import { backupRecords } from '../modules/cluster-backups/records';
+import { restoreRecords } from '../modules/cluster-restore/records';
 import { dataRecords } from '../modules/data/records';
 import { hostsRecords } from '../modules/hosts/records';
 import { jobsRecords } from '../modules/jobs/records';
@@ -28,6 +29,7 @@ export const validateRecord = createRecordCheck({
   ...certificatesRecords,
   ...dataRecords,
   ...backupRecords,
+  ...restoreRecords,
   ...resourcesRecords,
   ...projectsRecords,
   ...networksRecords,

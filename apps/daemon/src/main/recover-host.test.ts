@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { systemClock } from '@quorate/kit/clock';
 import { expect, it, onTestFinished } from 'vitest';
-import { openJournal } from '../modules/cluster-backups/restore/journal';
-import { restoreOperation } from '../modules/cluster-backups/restore/testing/records';
+import { openJournal } from '../modules/cluster-restore/restore/journal';
+import { restoreOperation } from '../modules/cluster-restore/restore/testing/records';
 import { readReachedRevision } from './recover-host';
 
 it('readReachedRevision returns the first revision of a restore that was undone', async () => {

@@ -26,19 +26,19 @@ import { openReplicaClient } from '../modules/certificates/keyring';
 import { type CachedMember, readMemberCache } from '../modules/cluster/status/member-cache';
 import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
 import { getPkiDir } from '../modules/cluster/supervisor/prepare-member';
-import { fetchGeneration } from '../modules/cluster-backups/recovery/fence';
-import { readLatestOtherGeneration } from '../modules/cluster-backups/recovery/generation-evidence';
+import { fetchGeneration } from '../modules/cluster-restore/recovery/fence';
+import { readLatestOtherGeneration } from '../modules/cluster-restore/recovery/generation-evidence';
 import {
   OFFLINE_REQUESTER,
   openRecoveryJournal,
   type RecoveryJournal,
-} from '../modules/cluster-backups/recovery/journal';
-import { findRebuildPauseWarning } from '../modules/cluster-backups/recovery/rebuild-member';
-import type { RecoverDeps, RecoveryParams } from '../modules/cluster-backups/recovery/recover-member';
-import { readRecoveryState } from '../modules/cluster-backups/recovery/recovery-state';
-import { resumeRecoveryAtBoot } from '../modules/cluster-backups/recovery/run-recovery';
-import { reportSurvivor } from '../modules/cluster-backups/recovery/survivor';
-import { openJournal } from '../modules/cluster-backups/restore/journal';
+} from '../modules/cluster-restore/recovery/journal';
+import { findRebuildPauseWarning } from '../modules/cluster-restore/recovery/rebuild-member';
+import type { RecoverDeps, RecoveryParams } from '../modules/cluster-restore/recovery/recover-member';
+import { readRecoveryState } from '../modules/cluster-restore/recovery/recovery-state';
+import { resumeRecoveryAtBoot } from '../modules/cluster-restore/recovery/run-recovery';
+import { reportSurvivor } from '../modules/cluster-restore/recovery/survivor';
+import { openJournal } from '../modules/cluster-restore/restore/journal';
 import { resolveHost } from './host';
 
 const DIAL_TIMEOUT_MS = 1_500;

@@ -25,16 +25,16 @@ import type { PreparedMember } from '../modules/cluster/supervisor/prepare-membe
 import type { RunLog } from '../modules/cluster/supervisor/run-log';
 import { listVirtualUrls } from '../modules/cluster/supervisor/urls';
 import { createReplicaSuspension } from '../modules/cluster/suspension/service';
-import type { RecoveryJournal } from '../modules/cluster-backups/recovery/journal';
-import type { Journal } from '../modules/cluster-backups/restore/journal';
+import { createBackupMonitor, createCorruptSnapshotCache } from '../modules/cluster-backups/snapshots/backup-monitor';
+import { createSnapshotAccess } from '../modules/cluster-backups/snapshots/context';
+import { type BackupMemory, createReplicaBackupPolicy } from '../modules/cluster-backups/snapshots/effective-policy';
+import type { RecoveryJournal } from '../modules/cluster-restore/recovery/journal';
+import type { Journal } from '../modules/cluster-restore/restore/journal';
 import {
   describeRunningRestore,
   getDataSwitchTime,
   mustCompleteRestore,
-} from '../modules/cluster-backups/restore/journal-status';
-import { createBackupMonitor, createCorruptSnapshotCache } from '../modules/cluster-backups/snapshots/backup-monitor';
-import { createSnapshotAccess } from '../modules/cluster-backups/snapshots/context';
-import { type BackupMemory, createReplicaBackupPolicy } from '../modules/cluster-backups/snapshots/effective-policy';
+} from '../modules/cluster-restore/restore/journal-status';
 import { withClusterSettings } from '../modules/settings/follower';
 import type { SavedSettings } from '../modules/settings/store';
 import { createAuditLog } from '../platform/audit/audit-log';

@@ -1,5 +1,5 @@
 import { AppError } from '@quorate/core/errors/app-error';
-import { fetchGeneration } from '../modules/cluster-backups/recovery/fence';
+import { fetchGeneration } from '../modules/cluster-restore/recovery/fence';
 import { openFormerPeers, type RejoinOptions } from './rejoin-client';
 
 /**

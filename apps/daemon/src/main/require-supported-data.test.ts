@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { systemClock } from '@quorate/kit/clock';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { writeIdentity } from '../modules/cluster/supervisor/identity';
-import { openRecoveryJournal } from '../modules/cluster-backups/recovery/journal';
+import { openRecoveryJournal } from '../modules/cluster-restore/recovery/journal';
 import { requireSupportedData } from './require-supported-data';
 
 const CLUSTER = { v: 1, clusterId: '0123456789abcdef', generation: 3 } as const;

@@ -37,14 +37,14 @@ import {
 } from '../modules/cluster/supervisor/fresh-restore';
 import { readIdentity, writeIdentity } from '../modules/cluster/supervisor/identity';
 import { kitMismatchError } from '../modules/cluster/supervisor/kit-keys';
-import { readLatestOtherGeneration } from '../modules/cluster-backups/recovery/generation-evidence';
-import { getRestoreSpaceBytes } from '../modules/cluster-backups/restore/replica-readiness';
-import { reviewDataSwitch } from '../modules/cluster-backups/review/apply-review';
-import type { DataAtRevision } from '../modules/cluster-backups/review/data-sets';
 import { createSnapshotAccess } from '../modules/cluster-backups/snapshots/context';
 import { readManifestFile } from '../modules/cluster-backups/snapshots/snapshot-dir';
 import { requireSupportedManifest } from '../modules/cluster-backups/snapshots/supported-version';
 import { type CheckResult, verifySnapshot } from '../modules/cluster-backups/snapshots/verify-snapshot';
+import { readLatestOtherGeneration } from '../modules/cluster-restore/recovery/generation-evidence';
+import { getRestoreSpaceBytes } from '../modules/cluster-restore/restore/replica-readiness';
+import { reviewDataSwitch } from '../modules/cluster-restore/review/apply-review';
+import type { DataAtRevision } from '../modules/cluster-restore/review/data-sets';
 import { findPauseWarning } from '../platform/spare-space';
 import { type Host, toInstallPaths } from './host';
 import { validateRecord } from './records';

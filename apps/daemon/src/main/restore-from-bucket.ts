@@ -16,8 +16,6 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import type { ObjectStore } from '@quorate/host/object-store';
 import { parseClusterKey } from '@quorate/pki/cluster-key';
 import { checkRestoreTarget, type FreshRestoreOptions } from '../modules/cluster/supervisor/fresh-restore';
-import { getRestoreSpaceBytes } from '../modules/cluster-backups/restore/replica-readiness';
-import { downloadCredentials } from '../modules/cluster-backups/review/off-site-credentials';
 import { connectToBucket } from '../modules/cluster-backups/snapshots/follow-ups';
 import {
   type BucketSnapshot,
@@ -25,6 +23,8 @@ import {
   type ReplayResult,
   replaySegments,
 } from '../modules/cluster-backups/snapshots/segments';
+import { getRestoreSpaceBytes } from '../modules/cluster-restore/restore/replica-readiness';
+import { downloadCredentials } from '../modules/cluster-restore/review/off-site-credentials';
 import {
   announceGuestPause,
   type HostRestoreResult,

@@ -12,8 +12,8 @@ import { parseClusterKey } from '@quorate/pki/cluster-key';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { runInProcess } from '../cli/testing/run-in-process';
 import { resolvePaths } from '../config/paths';
-import { downloadCredentials } from '../modules/cluster-backups/review/off-site-credentials';
 import { connectToBucket } from '../modules/cluster-backups/snapshots/follow-ups';
+import { downloadCredentials } from '../modules/cluster-restore/review/off-site-credentials';
 import { createLocalReplica } from './testing/local-replica';
 
 const POLL_OPTIONS = { timeout: 40_000, interval: 100 };

@@ -21,7 +21,7 @@ import { watchDepartures } from '../modules/cluster/membership/service';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
 import { transferLeadershipBeforeStop } from '../modules/cluster/supervisor/transfer-leadership';
 import { listVirtualUrls } from '../modules/cluster/supervisor/urls';
-import { stopEtcdForDataSwitch } from '../modules/cluster-backups/restore/service';
+import { stopEtcdForDataSwitch } from '../modules/cluster-restore/restore/service';
 import { SAMPLE_INTERVAL_MS } from '../modules/monitoring/metrics/sampler';
 import { awaitJoinOutcome, completeStartup } from './complete-startup';
 import { recordDataVolume } from './data-volume';
@@ -58,7 +58,7 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
   const wakeObserver = () => loops.observer?.wake();
   const wakeMembership = () => loops.membership?.wake();
   const modules = openModules(context, { ...deps, isStopping: () => signal.aborted, wakeObserver, wakeMembership });
-  const { restore, recovery } = modules.backup;
+  const { restore, recovery } = modules.clusterRestore;
   const ensureModulesStarted = (): void => {
     handlers.services ??= startModules(context, modules, { ...deps, isStopping: () => signal.aborted });
     deps.onServices?.(handlers.services);

@@ -2,6 +2,7 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import { createCertificateStores } from '../modules/certificates/stores';
 import { createClusterStores } from '../modules/cluster/stores';
 import { createBackupStores } from '../modules/cluster-backups/stores';
+import { createRestoreStores } from '../modules/cluster-restore/stores';
 import { createJobsStores } from '../modules/jobs/stores';
 import { createPlatformStores } from '../platform/stores';
 
@@ -14,5 +15,6 @@ export const createStores = (etcd: EtcdClient) => {
     ...createCertificateStores(etcd),
     ...createClusterStores(etcd, platform),
     ...createBackupStores(etcd),
+    ...createRestoreStores(etcd),
   };
 };

@@ -39,7 +39,7 @@ type KindTraits = {
  * - `old`: returns the value in the backup
  * - `newer`: keeps the newer value
  * - `ask`: keeps the newer value, unless an administrator rolls the record back in the review
- * - `merged`: combines both values with a rule in the daemon's `cluster-backups/review`, so that revocations stay
+ * - `merged`: combines both values with a rule in the daemon's `cluster-restore/review`, so that revocations stay
  * - `continues`: keeps the newer entries too, because history must not be rolled back
  * - `deleted`: deleted, because it describes the replicas at the time of the snapshot
  * - `always-deleted`: deleted, and also deleted when a restore is undone

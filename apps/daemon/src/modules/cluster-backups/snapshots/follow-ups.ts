@@ -26,7 +26,6 @@ import type { ExternalPass } from '@quorate/kit/external-gate';
 import { runLoop } from '@quorate/kit/loop';
 import { sendOutgoing } from '@quorate/kit/outgoing-request';
 import { readUserText } from '@quorate/kit/user-file';
-import { startCredentialUploads } from '../review/off-site-credentials';
 import { createSnapshotReader } from './backups';
 import { renewOwnership } from './bucket-owner';
 import { getBackupReplicas, getLineage, type SnapshotContext } from './context';
@@ -46,9 +45,17 @@ const BACKOFF_MS = { baseMs: 5_000, maxMs: 300_000 };
 /** The retry delay, which is long enough for another replica to acquire the lock first. */
 const CONTINUOUS_RETRY_MS = { baseMs: 2_000, maxMs: 15_000 };
 
-type FollowUpOptions = Pick<ContinuousDeps, 'takeSnapshot' | 'onStatusChange'> & {
+/** The folder of the cluster's backups in the object store. `signal` aborts when the destination changes. */
+export type BackupFolder = {
+  readonly put: (name: string, content: Buffer, pass: ExternalPass) => Promise<void>;
+  readonly signal: AbortSignal;
+};
+
+export type FollowUpOptions = Pick<ContinuousDeps, 'takeSnapshot' | 'onStatusChange'> & {
   readonly state: LocalBackupState;
   readonly destination: BackupDestination;
+  /** Starts keeping the current credentials next to the backups, for the review after a disaster recovery. */
+  readonly startCredentialUploads: (context: SnapshotContext, folder: BackupFolder) => void;
 };
 
 /** Returns the initial follow-up states for the steps that are configured. */
@@ -60,7 +67,7 @@ export const initialFollowUpStates = ({ s3, ping_url: pingUrl }: Pick<BackupConf
 /** Starts the loops for the configured follow-up steps. The loops stop when the destination's signal aborts. */
 export const startFollowUps = (
   context: SnapshotContext,
-  { state, destination, ...callbacks }: FollowUpOptions,
+  { state, destination, startCredentialUploads, ...callbacks }: FollowUpOptions,
 ): void => {
   const { backupPolicy: policy, clock, clusterKey } = context;
   const store = context.stores.backups;

@@ -27,6 +27,7 @@ import { type BucketUsers, createPolicyEditor } from './edit-policy';
 import {
   createFetchHandler,
   createVmBackupSettings,
+  type FollowUpOptions,
   initialFollowUpStates,
   readContinuousStatus,
   startFollowUps,
@@ -63,7 +64,11 @@ type ReadKitStatus = (signal: AbortSignal) => Promise<Pick<BackupHealth, 'kit' |
 export const startSnapshotService = (
   context: SnapshotContext,
   queue: Pick<JobQueue, 'enqueueFor' | 'enqueueInternal' | 'jobFactory'>,
-  { readKitStatus, ...bucketUsers }: BucketUsers & { readonly readKitStatus: ReadKitStatus },
+  {
+    readKitStatus,
+    startCredentialUploads,
+    ...bucketUsers
+  }: BucketUsers & Pick<FollowUpOptions, 'startCredentialUploads'> & { readonly readKitStatus: ReadKitStatus },
 ) => {
   const { backupPolicy: policy, clock } = context;
   const replica = context.self().name;
@@ -126,7 +131,13 @@ export const startSnapshotService = (
     state.configureFollowUps(initialFollowUpStates(destination.backup));
     startCatalogLoops(context, { place: destination, verify, deletedFiles });
     const takeSnapshot = (signal: AbortSignal) => destination.ready.then(() => take({ origin: 'scheduled', signal }));
-    startFollowUps(context, { state, destination, takeSnapshot, onStatusChange: () => statusLoop?.wake() });
+    startFollowUps(context, {
+      state,
+      destination,
+      startCredentialUploads,
+      takeSnapshot,
+      onStatusChange: () => statusLoop?.wake(),
+    });
     startObjectLock(context, { state, destination, locker });
     scheduleLoop = startPeriodic(context, destination, { state, snapshotCreator });
   });

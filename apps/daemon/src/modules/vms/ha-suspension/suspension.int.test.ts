@@ -11,7 +11,7 @@ import { createResources } from '../../../platform/resources/resource-store';
 import { keys, keysForKind } from '../../../platform/store/keys';
 import type { Receipts } from '../../../platform/store/txn';
 import { createNoHold } from '../../../platform/testing/no-hold';
-import { beginReview, reviewDataSwitch } from '../../cluster-backups/review/apply-review';
+import { beginReview, reviewDataSwitch } from '../../cluster-restore/review/apply-review';
 import { createHaSuspensionStore } from '../../resources/definitions/ha-suspension';
 import { createVmsStore } from '../../resources/definitions/vm';
 import { createClaims } from '../leases/claims';

@@ -10,7 +10,7 @@ import { runLoop } from '@quorate/kit/loop';
 import type * as z from 'zod';
 import { type Hold, reviewCodec, reviewUnchanged } from '../../../platform/restore-hold';
 import { keys, keysForKind } from '../../../platform/store/keys';
-import { countChanges, type RecordChange, toListedChange } from '../../cluster-backups/review/change-list';
+import { countChanges, type RecordChange, toListedChange } from '../../cluster-restore/review/change-list';
 import {
   commitGuarded,
   type GuardedContext,
@@ -18,7 +18,7 @@ import {
   readAllChanges,
   toChangeWrite,
   writeInBatches,
-} from '../../cluster-backups/review/store';
+} from '../../cluster-restore/review/store';
 import { createHaSuspensionStore, isConfirmedOff } from '../../resources/definitions/ha-suspension';
 import type { StoredVm, VmRecord } from '../../resources/definitions/vm';
 import { failRestoredChange } from './change-state';

@@ -3,7 +3,7 @@ import type { EtcdClient } from '@quorate/etcd/api';
 import { createRestoreHold, reviewCodec, reviewUnchanged } from '../../../platform/restore-hold';
 import { keys } from '../../../platform/store/keys';
 import { createNoHold } from '../../../platform/testing/no-hold';
-import { restoreReview } from '../../cluster-backups/review/testing/reviews';
+import { restoreReview } from '../../cluster-restore/review/testing/reviews';
 import { putPermit } from '../ha-suspension/deps';
 
 export type FakeRestore = {

@@ -19,7 +19,7 @@ import { formatTime } from '@quorate/core/text/format';
 import { isStorageVersionTooNew } from '@quorate/etcd/snapshot-version';
 import type { StoredSnapshot } from '@quorate/etcd/stored-snapshot';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { requireSupportedManifest } from '../snapshots/supported-version';
+import { requireSupportedManifest } from '../../cluster-backups/snapshots/supported-version';
 import { checkReplicaReadiness } from './replica-readiness';
 import type { RestoreStore } from './store';
 

@@ -28,10 +28,11 @@ import { runLoop } from '@quorate/kit/loop';
 import { readFormerCas } from '@quorate/pki/ca-trust';
 import type { ContextOf, ServiceContext } from '../../../platform/context';
 import { readSpareBytes, requireSpareBytes } from '../../../platform/spare-space';
+import { requireSupportedSnapshot } from '../../cluster-backups/snapshots/supported-version';
+import type { WithBackupStores } from '../../cluster-backups/stores';
 import { beginReview } from '../review/apply-review';
 import { createReviewService } from '../review/service';
-import { requireSupportedSnapshot } from '../snapshots/supported-version';
-import type { WithBackupStores } from '../stores';
+import type { WithRestoreStores } from '../stores';
 import { type BootDeps, resumeRestoreAtBoot } from './boot';
 import { type FinishDeps, finalizeRestoredData, finishRestore } from './finish';
 import { type Journal, openJournal } from './journal';
@@ -93,7 +94,8 @@ type RestoreModuleContext = Pick<
   | 'signal'
   | 'snapshots'
 > &
-  WithBackupStores & {
+  WithBackupStores &
+  WithRestoreStores & {
     /** This replica's state of the latest restore. */
     readonly journal: Journal;
     readonly operations: ServiceContext['operations'];
@@ -313,7 +315,7 @@ const createRegisterForReplica = ({
   clock,
   events,
   stores,
-}: Pick<ServiceContext, 'clock' | 'events'> & WithBackupStores) =>
+}: Pick<ServiceContext, 'clock' | 'events'> & WithRestoreStores) =>
   createOutcomeRegister({ store: stores.restores, clock, compose: events.compose });
 
 type StopEtcdDeps = Pick<ServiceContext, 'etcd' | 'logger'> & {

@@ -15,6 +15,7 @@ import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
 import { pathToKey } from '../../../platform/store/walk-records';
+import type { BackupFolder } from '../../cluster-backups/snapshots/follow-ups';
 import { type DataAtRevision, readLiveKinds } from './data-sets';
 import { CREDENTIAL_KINDS, hashGrants } from './keep-revocations';
 
@@ -35,14 +36,9 @@ const INTERVAL_MS = 30_000;
 const PAUSE_MS = 2_000;
 
 type UploadContext = Pick<ServiceContext, 'clusterKey' | 'etcd' | 'gate' | 'logger' | 'observer' | 'untilServing'>;
-type Bucket = {
-  /** Writes an object to the folder of the cluster's backups. */
-  readonly put: (name: string, content: Buffer, pass: ExternalPass) => Promise<void>;
-  readonly signal: AbortSignal;
-};
 
 /** Uploads the credentials from the leader whenever their grants or the cluster key have changed. */
-export const startCredentialUploads = (context: UploadContext, { put, signal }: Bucket): void => {
+export const startCredentialUploads = (context: UploadContext, { put, signal }: BackupFolder): void => {
   const { etcd, logger, observer, untilServing } = context;
   let uploaded: string | null = null;
   const upload = async (pass: ExternalPass): Promise<void> => {
