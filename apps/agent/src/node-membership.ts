@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { BACKDATE_MS, renewsAtMs } from '@quorate/core/cluster/certificate-lifetime';
-import { MAX_FORMER_URLS } from '@quorate/core/cluster-backups/recovery/generation';
+import { MAX_FORMER_URLS } from '@quorate/core/cluster-restore/recovery/generation';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import type { Invitation } from '@quorate/core/join/invitation';

@@ -1,7 +1,7 @@
 // Tests `quorate cluster recover` (quorum recovery) against the daemon's admin socket with a fake recovery service.
 
 import type { RecoveryPlanOutput, RecoveryReport, RecoveryStatus } from '@quorate/core/api/recovery';
-import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
+import type { SurvivorReport } from '@quorate/core/cluster-restore/recovery/survivor-report';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import type { ApiServices } from '@quorate/daemon/platform/rpc/services';

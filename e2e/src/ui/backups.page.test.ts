@@ -3,8 +3,8 @@
 import { expect } from '@playwright/test';
 import type { DeletedSnapshot } from '@quorate/core/api/backups';
 import type { RestoreStatus } from '@quorate/core/api/restore';
-import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
 import type { ObjectLockStatus } from '@quorate/core/cluster-backups/snapshots/object-lock-status';
+import type { RestoreReview } from '@quorate/core/cluster-restore/restore/review';
 import { resetAndGoTo } from '../pages/all-pages';
 import { test } from './testing/simulated-fixtures';
 

@@ -1,7 +1,7 @@
 /** Backs up and restores the cluster of the drill `random-operations`, and undoes a restore. */
 import { isDeepStrictEqual } from 'node:util';
 import { RestoreStartedOutputSchema, RestoreStatusOutputSchema } from '@quorate/core/api/restore';
-import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
+import type { RestoreReview } from '@quorate/core/cluster-restore/restore/review';
 import * as z from 'zod';
 import type { Replica } from '../harness/replica';
 import { StopWaitingError, waitFor } from '../harness/wait-for';

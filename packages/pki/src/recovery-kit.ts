@@ -11,7 +11,7 @@ import {
   KIT_LIMIT_BYTES,
   type RecoveryKitContent,
   RecoveryKitContentSchema,
-} from '@quorate/core/cluster-backups/recovery/kit';
+} from '@quorate/core/cluster-restore/recovery/kit';
 import { AppError } from '@quorate/core/errors/app-error';
 import { tryParseJson } from '@quorate/core/text/json';
 import type { Stanza } from 'age-encryption';

@@ -1,6 +1,6 @@
 /** Lets a replica and a node compare all signed copies of the node's VMs with one value. See `vmCalls.specs`. */
 import { createHash } from 'node:crypto';
-import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
+import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import type { SignedVm } from '@quorate/core/vms/signed-vm';
 
 type StoredVm = {

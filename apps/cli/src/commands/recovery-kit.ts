@@ -7,7 +7,7 @@ import {
   type RecoveryKitState,
   RecoveryKitStateSchema,
 } from '@quorate/core/api/recovery-kit';
-import type { KitProblem } from '@quorate/core/cluster-backups/recovery/kit';
+import type { KitProblem } from '@quorate/core/cluster-restore/recovery/kit';
 import { AppError } from '@quorate/core/errors/app-error';
 import { assertNever } from '@quorate/core/errors/assert-never';
 import { formatTime } from '@quorate/core/text/format';

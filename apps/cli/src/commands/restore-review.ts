@@ -6,8 +6,8 @@ import {
   type RestoreChangesQuery,
   RestoreStatusOutputSchema,
 } from '@quorate/core/api/restore';
-import type { RestoreChange } from '@quorate/core/cluster-backups/restore/review';
-import { describeReviewState } from '@quorate/core/cluster-backups/restore/review-text';
+import type { RestoreChange } from '@quorate/core/cluster-restore/restore/review';
+import { describeReviewState } from '@quorate/core/cluster-restore/restore/review-text';
 import { AppError } from '@quorate/core/errors/app-error';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';

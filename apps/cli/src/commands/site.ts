@@ -9,7 +9,7 @@ import {
   SiteStatusSchema,
   SiteTaskSchema,
 } from '@quorate/core/api/site';
-import { describeDisarmedHostRisk } from '@quorate/core/cluster-backups/recovery/generation';
+import { describeDisarmedHostRisk } from '@quorate/core/cluster-restore/recovery/generation';
 import { pluralize } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';

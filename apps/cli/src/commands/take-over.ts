@@ -1,5 +1,5 @@
 import { ClusterStatusSchema, TakeOverOutputSchema } from '@quorate/core/api/cluster';
-import { describeDisarmedHostRisk } from '@quorate/core/cluster-backups/recovery/generation';
+import { describeDisarmedHostRisk } from '@quorate/core/cluster-restore/recovery/generation';
 import { Command } from 'commander';
 import type { CommandFactory } from '../usage/command-factory';
 import { confirm, printResult } from './command';

@@ -7,7 +7,7 @@ import type {
   RecoveryStatus,
   Survivor,
 } from '@quorate/core/api/recovery';
-import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/cluster-backups/recovery/generation';
+import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/cluster-restore/recovery/generation';
 import { formatTime } from '@quorate/core/text/format';
 import { formatChecks } from '@quorate/kit/terminal/check-text';
 import { RECOVERY_PHASE_TEXT } from '@quorate/kit/terminal/phase-text';

@@ -7,14 +7,14 @@ import type {
   RestoreStatusOutput,
   UndoPlan,
 } from '@quorate/core/api/restore';
-import { describeCounts } from '@quorate/core/cluster-backups/restore/counts';
-import type { RestoreChange, RestoreReview } from '@quorate/core/cluster-backups/restore/review';
+import { describeCounts } from '@quorate/core/cluster-restore/restore/counts';
+import type { RestoreChange, RestoreReview } from '@quorate/core/cluster-restore/restore/review';
 import {
   describeChangeCounts,
   describeReviewState,
   formatChangeLines,
   listReviewWarnings,
-} from '@quorate/core/cluster-backups/restore/review-text';
+} from '@quorate/core/cluster-restore/restore/review-text';
 import { formatTime } from '@quorate/core/text/format';
 import { formatChecks } from '@quorate/kit/terminal/check-text';
 import { restorePhaseText } from '@quorate/kit/terminal/phase-text';

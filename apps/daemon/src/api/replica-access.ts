@@ -6,7 +6,7 @@
 import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import { BACKDATE_MS } from '@quorate/core/cluster/certificate-lifetime';
-import type { GenerationReport } from '@quorate/core/cluster-backups/recovery/generation';
+import type { GenerationReport } from '@quorate/core/cluster-restore/recovery/generation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { requireSupportedVersion, VERSION_HEADER } from '@quorate/core/versions/oldest-supported';

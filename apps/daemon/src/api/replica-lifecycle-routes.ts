@@ -19,16 +19,16 @@ import {
   type GenerationReport,
   type GenerationResponse,
   GenerationResponseSchema,
-} from '@quorate/core/cluster-backups/recovery/generation';
-import { type KnownMemberResponse, KnownMemberResponseSchema } from '@quorate/core/cluster-backups/recovery/stale-data';
-import { PeerRecoverySchema, RecoveryOrderSchema } from '@quorate/core/cluster-backups/recovery/wire';
-import { OperationIdSchema } from '@quorate/core/cluster-backups/restore/operation';
+} from '@quorate/core/cluster-restore/recovery/generation';
+import { type KnownMemberResponse, KnownMemberResponseSchema } from '@quorate/core/cluster-restore/recovery/stale-data';
+import { PeerRecoverySchema, RecoveryOrderSchema } from '@quorate/core/cluster-restore/recovery/wire';
+import { OperationIdSchema } from '@quorate/core/cluster-restore/restore/operation';
 import {
   ForwardedRestoreSchema,
   RestoreOrderSchema,
   RestoreProgressSchema,
   RestoreReadinessSchema,
-} from '@quorate/core/cluster-backups/restore/wire';
+} from '@quorate/core/cluster-restore/restore/wire';
 import { RejoinRequestSchema, RejoinResponseSchema } from '@quorate/core/join/rejoin';
 import type { PeerIdentity } from '@quorate/pki/types';
 import type { FastifyInstance, FastifyRequest } from 'fastify';

@@ -1,7 +1,7 @@
 // Reads a recovery kit and its passphrase for `quorated restore` and `quorated recovery-kit open`.
 
 import { type ExistingSecret, openWithSecret, readExistingSecret } from '@quorate/core/access/existing-secret';
-import type { RecoveryKitContent } from '@quorate/core/cluster-backups/recovery/kit';
+import type { RecoveryKitContent } from '@quorate/core/cluster-restore/recovery/kit';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readUserBytes, readUserText } from '@quorate/kit/user-file';
 import { decryptKit, parseKit } from '@quorate/pki/recovery-kit';

@@ -1,9 +1,9 @@
 /** `quorated recover` restarts the cluster with this host as its only replica, after the quorum is permanently lost. */
 
 import { join } from 'node:path';
-import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/cluster-backups/recovery/generation';
-import type { RecoveryPlan } from '@quorate/core/cluster-backups/recovery/recovery-plan';
-import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
+import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/cluster-restore/recovery/generation';
+import type { RecoveryPlan } from '@quorate/core/cluster-restore/recovery/recovery-plan';
+import type { SurvivorReport } from '@quorate/core/cluster-restore/recovery/survivor-report';
 import { AppError } from '@quorate/core/errors/app-error';
 import { listBlockingChecks } from '@quorate/core/plans/check';
 import { formatTime } from '@quorate/core/text/format';

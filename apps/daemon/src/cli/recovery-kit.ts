@@ -2,7 +2,7 @@
 
 import { mkdir } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import type { KitStorage, RecoveryKitContent } from '@quorate/core/cluster-backups/recovery/kit';
+import type { KitStorage, RecoveryKitContent } from '@quorate/core/cluster-restore/recovery/kit';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';

@@ -4,12 +4,12 @@
  */
 import { join } from 'node:path';
 import type { RestorePreview } from '@quorate/core/api/restore';
-import type { RestoreOperation, RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestoreOperation, RestoreRecord } from '@quorate/core/cluster-restore/restore/operation';
 import {
   describeChangeCounts,
   formatChangeLines,
   listReviewWarnings,
-} from '@quorate/core/cluster-backups/restore/review-text';
+} from '@quorate/core/cluster-restore/restore/review-text';
 import { AppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import { readEnvironment } from '@quorate/kit/environment';

@@ -1,13 +1,13 @@
 import { mkdir } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { join, resolve } from 'node:path';
-import { describeDisarmedHostRisk } from '@quorate/core/cluster-backups/recovery/generation';
-import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
+import { describeDisarmedHostRisk } from '@quorate/core/cluster-restore/recovery/generation';
+import type { RestoreReview } from '@quorate/core/cluster-restore/restore/review';
 import {
   describeChangeCounts,
   describeReviewState,
   listReviewWarnings,
-} from '@quorate/core/cluster-backups/restore/review-text';
+} from '@quorate/core/cluster-restore/restore/review-text';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime, pluralize } from '@quorate/core/text/format';
 import { reapOrphan } from '@quorate/etcd/orphan';

@@ -7,9 +7,9 @@ import {
   type OtherMember,
   planRecovery,
   type RecoveryPlan,
-} from '@quorate/core/cluster-backups/recovery/recovery-plan';
-import { type SurvivorReport, SurvivorReportSchema } from '@quorate/core/cluster-backups/recovery/survivor-report';
-import { firstRestoredRevision, maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
+} from '@quorate/core/cluster-restore/recovery/recovery-plan';
+import { type SurvivorReport, SurvivorReportSchema } from '@quorate/core/cluster-restore/recovery/survivor-report';
+import { firstRestoredRevision, maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type inspectWal, readWal } from '@quorate/etcd/wal';

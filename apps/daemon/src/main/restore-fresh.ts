@@ -5,12 +5,12 @@
 
 import { stat } from 'node:fs/promises';
 import { basename } from 'node:path';
-import type { RecoveryKitContent } from '@quorate/core/cluster-backups/recovery/kit';
-import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
-import { listReviewWarnings } from '@quorate/core/cluster-backups/restore/review-text';
-import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
 import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { isVerified, type Verification } from '@quorate/core/cluster-backups/snapshots/verification';
+import type { RecoveryKitContent } from '@quorate/core/cluster-restore/recovery/kit';
+import type { RestoreReview } from '@quorate/core/cluster-restore/restore/review';
+import { listReviewWarnings } from '@quorate/core/cluster-restore/restore/review-text';
+import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { readRevision } from '@quorate/etcd/database-file';

@@ -5,12 +5,12 @@
 
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
 import { getSegmentFolder, parseSegmentName } from '@quorate/core/cluster-backups/snapshots/continuous';
 import type { Manifest } from '@quorate/core/cluster-backups/snapshots/manifest';
 import { getLineageFolder } from '@quorate/core/cluster-backups/snapshots/off-site-location';
 import { getSnapshotPosition, sortNewestFirst } from '@quorate/core/cluster-backups/snapshots/order';
 import { manifestFileName } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
+import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { ObjectStore } from '@quorate/host/object-store';

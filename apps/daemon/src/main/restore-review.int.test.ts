@@ -9,7 +9,7 @@ import {
   RestoreStatusOutputSchema,
   UndoPlanSchema,
 } from '@quorate/core/api/restore';
-import type { RestoreChange } from '@quorate/core/cluster-backups/restore/review';
+import type { RestoreChange } from '@quorate/core/cluster-restore/restore/review';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { createLocalReplica, type LocalReplica, type Run } from './testing/local-replica';
 

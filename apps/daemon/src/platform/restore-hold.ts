@@ -2,7 +2,7 @@
  * Reads the hold: the state of the whole cluster after a restore, or after a recovery that may have lost writes. Every
  * module asks this file whether it may act. `modules/cluster-restore/review` starts and ends the hold. See its DESIGN.md.
  */
-import { StoredReviewSchema } from '@quorate/core/cluster-backups/restore/review';
+import { StoredReviewSchema } from '@quorate/core/cluster-restore/restore/review';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { createFeed } from '@quorate/kit/feed';

@@ -1,4 +1,4 @@
-import { describeDisarmedHostRisk } from '@quorate/core/cluster-backups/recovery/generation';
+import { describeDisarmedHostRisk } from '@quorate/core/cluster-restore/recovery/generation';
 import { Power } from 'lucide-react';
 import { ConfirmDialog } from './confirm-dialog';
 

@@ -1,7 +1,7 @@
 /** API schemas for creating a recovery kit and for checking whether the latest kit is up to date. */
 import * as z from 'zod';
 import { PASSWORD_LENGTH } from '../access/password';
-import { KIT_PROBLEMS, RecoveryKitSchema } from '../cluster-backups/recovery/kit';
+import { KIT_PROBLEMS, RecoveryKitSchema } from '../cluster-restore/recovery/kit';
 
 /** `POST /v1/recovery-kit`: a request to create a recovery kit. */
 export const CreateRecoveryKitInputSchema = z.object({

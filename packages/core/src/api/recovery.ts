@@ -4,8 +4,8 @@
  */
 import * as z from 'zod';
 import { MemberIdSchema, MemberRoleSchema } from '../cluster/member';
-import { RECOVERY_PHASES } from '../cluster-backups/recovery/phases';
-import { SurvivorReportSchema } from '../cluster-backups/recovery/survivor-report';
+import { RECOVERY_PHASES } from '../cluster-restore/recovery/phases';
+import { SurvivorReportSchema } from '../cluster-restore/recovery/survivor-report';
 import { CheckSchema } from '../plans/check';
 
 /** What the responding replica knows about a member. */

@@ -1,8 +1,8 @@
 /** API schemas for restoring the whole cluster from a backup, and for undoing a restore (`/v1/restore`). */
 import * as z from 'zod';
-import { RestoreCountsSchema } from '../cluster-backups/restore/counts';
-import { OperationIdSchema, RestorePhaseSchema } from '../cluster-backups/restore/operation';
-import { ChangeSummarySchema, RestoreChangeSchema, RestoreReviewSchema } from '../cluster-backups/restore/review';
+import { RestoreCountsSchema } from '../cluster-restore/restore/counts';
+import { OperationIdSchema, RestorePhaseSchema } from '../cluster-restore/restore/operation';
+import { ChangeSummarySchema, RestoreChangeSchema, RestoreReviewSchema } from '../cluster-restore/restore/review';
 import { CheckSchema } from '../plans/check';
 import { SnapshotNameSchema } from './backups';
 import { CONSENT_FIELD } from './consequences';

@@ -1,10 +1,10 @@
 /** The backup state that one replica knows, and the pure functions that the backup health checks use to evaluate it. */
 
-import type { KitProblem } from '../cluster-backups/recovery/kit';
 import type { LifecycleProblem } from '../cluster-backups/snapshots/bucket-lifecycle';
 import type { ContinuousStatus } from '../cluster-backups/snapshots/continuous';
 import type { ObjectLockStatus } from '../cluster-backups/snapshots/object-lock-status';
 import type { Retention } from '../cluster-backups/snapshots/retention';
+import type { KitProblem } from '../cluster-restore/recovery/kit';
 
 export type BackupHealth = {
   /** The replicas whose latest backup attempt failed. */

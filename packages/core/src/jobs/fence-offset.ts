@@ -3,7 +3,7 @@
  * enough, because they go back when a restore is undone, and they repeat when the same snapshot is
  * restored twice. See `modules/jobs/fencing/DESIGN.md` in the daemon.
  */
-import { maxRevision, REVISIONS_SKIPPED } from '../cluster-backups/restore/revision-bump';
+import { maxRevision, REVISIONS_SKIPPED } from '../cluster-restore/restore/revision-bump';
 
 /**
  * Neither a wrong clock nor a node can push tokens beyond this value (the year 2112 in microseconds). The limit keeps

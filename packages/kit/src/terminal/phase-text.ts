@@ -1,6 +1,6 @@
 /** How `quorate` and `quorated` print the stored phases of a quorum recovery and of a cluster restore. */
-import type { RECOVERY_PHASES } from '@quorate/core/cluster-backups/recovery/phases';
-import type { RESTORE_PHASES } from '@quorate/core/cluster-backups/restore/operation';
+import type { RECOVERY_PHASES } from '@quorate/core/cluster-restore/recovery/phases';
+import type { RESTORE_PHASES } from '@quorate/core/cluster-restore/restore/operation';
 
 /** The label that the CLIs print for each phase of a quorum recovery. */
 export const RECOVERY_PHASE_TEXT: Readonly<Record<(typeof RECOVERY_PHASES)[number], string>> = {

@@ -1,4 +1,4 @@
-import type { RecoveryKitContent } from '@quorate/core/cluster-backups/recovery/kit';
+import type { RecoveryKitContent } from '@quorate/core/cluster-restore/recovery/kit';
 
 /** The content of a recovery kit, with placeholders for the keys. */
 export const kitContent: RecoveryKitContent = {

@@ -9,7 +9,7 @@ import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
 import { EnqueuedSchema } from '@quorate/core/api/jobs';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { SiteStatusSchema } from '@quorate/core/api/site';
-import { RecoveryKitSchema } from '@quorate/core/cluster-backups/recovery/kit';
+import { RecoveryKitSchema } from '@quorate/core/cluster-restore/recovery/kit';
 import { findEtcdTool } from '@quorate/etcd/testing/etcd-binary';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import { startTestStore } from '@quorate/host/testing/test-store';

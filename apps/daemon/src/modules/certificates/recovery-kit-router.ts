@@ -7,7 +7,7 @@ import {
   CreateRecoveryKitOutputSchema,
   RecoveryKitStateSchema,
 } from '@quorate/core/api/recovery-kit';
-import { kitFileName } from '@quorate/core/cluster-backups/recovery/kit';
+import { kitFileName } from '@quorate/core/cluster-restore/recovery/kit';
 import { t } from '../../platform/rpc/init';
 import { adminProcedure, toMutationContext, viewerProcedure } from '../../platform/rpc/procedures';
 import type { RecoveryKitService } from './recovery-kit';

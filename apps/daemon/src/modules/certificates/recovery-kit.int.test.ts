@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { RecoveryKit } from '@quorate/core/cluster-backups/recovery/kit';
+import type { RecoveryKit } from '@quorate/core/cluster-restore/recovery/kit';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { loadOrCreateClusterCa, writeClusterCa } from '@quorate/pki/ca-files';
 import { addFormerCas } from '@quorate/pki/ca-trust';

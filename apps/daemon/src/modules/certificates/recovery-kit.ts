@@ -10,7 +10,7 @@ import {
   type KitStorage,
   type RecoveryKit,
   type RecoveryKitContent,
-} from '@quorate/core/cluster-backups/recovery/kit';
+} from '@quorate/core/cluster-restore/recovery/kit';
 import { AppError } from '@quorate/core/errors/app-error';
 import { SHARED_USER } from '@quorate/core/storage/keys';
 import type { Clock } from '@quorate/kit/clock';

@@ -1,5 +1,5 @@
 /** The entry point of the cluster restore module: restores, their review, quorum recovery and record restores. */
-import { isRestoreInProgress } from '@quorate/core/cluster-backups/restore/operation';
+import { isRestoreInProgress } from '@quorate/core/cluster-restore/restore/operation';
 import type { ContextOf } from '../../platform/context';
 import type { ClusterContext } from '../cluster/module';
 import type { RunLog } from '../cluster/supervisor/run-log';

@@ -1,6 +1,6 @@
 import type { RecoveryPlanOutput, RecoveryStatus } from '@quorate/core/api/recovery';
 import { ApplyRecoveryInputSchema } from '@quorate/core/api/recovery';
-import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/cluster-backups/recovery/generation';
+import { describeDisarmedHostRisk, describeOldQuorumRisk } from '@quorate/core/cluster-restore/recovery/generation';
 import { LifeBuoy } from 'lucide-react';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormCheckbox, FormText } from '../../components/form/fields';

@@ -1,11 +1,11 @@
 import type { RestoreChangesPage, RestoreChangesQuery } from '@quorate/core/api/restore';
-import type { ChangeSummary, RestoreChange } from '@quorate/core/cluster-backups/restore/review';
+import type { ChangeSummary, RestoreChange } from '@quorate/core/cluster-restore/restore/review';
 import {
   describeAction,
   describeChangeCounts,
   listReviewWarnings,
   needsAcceptance,
-} from '@quorate/core/cluster-backups/restore/review-text';
+} from '@quorate/core/cluster-restore/restore/review-text';
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { FailureNotice } from '../../components/failure-notice';
 import { useTRPC } from '../../lib/api-context';

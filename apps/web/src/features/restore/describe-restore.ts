@@ -1,6 +1,6 @@
 /** Derives the display text of a full cluster restore from its status and its plan. */
 import type { RestorePlan, RestoreStatus } from '@quorate/core/api/restore';
-import { isRestoreInProgress, type RestorePhase } from '@quorate/core/cluster-backups/restore/operation';
+import { isRestoreInProgress, type RestorePhase } from '@quorate/core/cluster-restore/restore/operation';
 import { formatPlural, formatSpan } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 

@@ -1,4 +1,4 @@
-import { isRestoreInProgress } from '@quorate/core/cluster-backups/restore/operation';
+import { isRestoreInProgress } from '@quorate/core/cluster-restore/restore/operation';
 import { useQuery } from '@tanstack/react-query';
 import { useCallback, useEffect, useState } from 'react';
 import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialog';

@@ -1,5 +1,5 @@
 import type { RestoreStatus } from '@quorate/core/api/restore';
-import { isRestoreInProgress, type RestorePhase } from '@quorate/core/cluster-backups/restore/operation';
+import { isRestoreInProgress, type RestorePhase } from '@quorate/core/cluster-restore/restore/operation';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Ban, Undo2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';

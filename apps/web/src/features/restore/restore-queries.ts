@@ -1,6 +1,6 @@
 // TanStack Query options for the status and the plan of a full cluster restore.
 
-import { isRestoreInProgress } from '@quorate/core/cluster-backups/restore/operation';
+import { isRestoreInProgress } from '@quorate/core/cluster-restore/restore/operation';
 import type { QueryClient } from '@tanstack/react-query';
 import type { Trpc } from '../../lib/api-context';
 import { ABORT_ON_UNMOUNT, LIVE } from '../../lib/query-options';

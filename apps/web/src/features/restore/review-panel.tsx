@@ -1,9 +1,9 @@
-import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
+import type { RestoreReview } from '@quorate/core/cluster-restore/restore/review';
 import {
   describeChangeCounts,
   describeReviewState,
   HOLD_EFFECTS,
-} from '@quorate/core/cluster-backups/restore/review-text';
+} from '@quorate/core/cluster-restore/restore/review-text';
 import { Check, PowerOff } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';

@@ -1,9 +1,9 @@
 // The health checks about cluster backups and the recovery kit.
 
-import type { KitProblem } from '../../cluster-backups/recovery/kit';
 import type { LifecycleProblem } from '../../cluster-backups/snapshots/bucket-lifecycle';
 import { MISSING_LOCK_REASONS, type ObjectLockStatus } from '../../cluster-backups/snapshots/object-lock-status';
 import type { Retention, RetentionTier } from '../../cluster-backups/snapshots/retention';
+import type { KitProblem } from '../../cluster-restore/recovery/kit';
 import { formatDuration } from '../../text/duration';
 import { formatTime } from '../../text/format';
 import { findSoleBackupHolder, findStaleBackup } from '../backup-health';

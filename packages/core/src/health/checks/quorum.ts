@@ -1,7 +1,7 @@
 // The health checks about the quorum and the generation of the cluster.
 
 import { isUp } from '../../cluster/member';
-import { describeNewerGenerationRemedy } from '../../cluster-backups/recovery/generation';
+import { describeNewerGenerationRemedy } from '../../cluster-restore/recovery/generation';
 import { formatTime, pluralize } from '../../text/format';
 import { defineCheck } from '../declaration';
 import { formatList } from '../format-list';

@@ -1,13 +1,13 @@
 // The health checks about cluster restores, and about clones of the cluster.
 
-import type { RestorePhase } from '../../cluster-backups/restore/operation';
-import type { RestoreReview } from '../../cluster-backups/restore/review';
+import type { RestorePhase } from '../../cluster-restore/restore/operation';
+import type { RestoreReview } from '../../cluster-restore/restore/review';
 import {
   describeChangeCounts,
   describeReviewState,
   HOLD_EFFECTS,
   listReviewWarnings,
-} from '../../cluster-backups/restore/review-text';
+} from '../../cluster-restore/restore/review-text';
 import { defineCheck } from '../declaration';
 import { formatTimeAgo } from '../format-time';
 import type { SuspensionReason } from '../health-view';

@@ -3,11 +3,11 @@
  * snapshot service refresh the cached values.
  */
 
-import type { KitProblem } from '@quorate/core/cluster-backups/recovery/kit';
 import type { BackupState } from '@quorate/core/cluster-backups/snapshots/catalog';
 import type { BackupRedundancy } from '@quorate/core/cluster-backups/snapshots/merge-copies';
 import type { BackupStatus } from '@quorate/core/cluster-backups/snapshots/reports';
 import { isVerified } from '@quorate/core/cluster-backups/snapshots/verification';
+import type { KitProblem } from '@quorate/core/cluster-restore/recovery/kit';
 import { type BackupHealth, NO_BACKUPS } from '@quorate/core/health/backup-health';
 import type { Clock } from '@quorate/kit/clock';
 import { memoizeLast } from '@quorate/kit/memoize';

@@ -4,7 +4,7 @@
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { GenerationMark, GenerationResponse } from '@quorate/core/cluster-backups/recovery/generation';
+import type { GenerationMark, GenerationResponse } from '@quorate/core/cluster-restore/recovery/generation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { checkGeneration, type FenceDeps, type GenerationCheckResult } from './fence';

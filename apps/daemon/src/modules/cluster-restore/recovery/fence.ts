@@ -16,7 +16,7 @@ import {
   hasOutlived,
   isAbandoned,
   isSameGeneration,
-} from '@quorate/core/cluster-backups/recovery/generation';
+} from '@quorate/core/cluster-restore/recovery/generation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { tryOrNull } from '@quorate/core/errors/attempt';
 import { formatTime } from '@quorate/core/text/format';

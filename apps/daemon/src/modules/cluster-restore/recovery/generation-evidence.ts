@@ -16,7 +16,7 @@ import {
   MAX_FORMER_URLS,
   MAX_REPORTS,
   toAbandoned,
-} from '@quorate/core/cluster-backups/recovery/generation';
+} from '@quorate/core/cluster-restore/recovery/generation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { tryParseJson } from '@quorate/core/text/json';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';

@@ -3,8 +3,8 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { GenerationQuerySchema } from '@quorate/core/cluster-backups/recovery/generation';
-import type { RestorePhase } from '@quorate/core/cluster-backups/restore/operation';
+import { GenerationQuerySchema } from '@quorate/core/cluster-restore/recovery/generation';
+import type { RestorePhase } from '@quorate/core/cluster-restore/restore/operation';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { ORIGINAL_CLUSTER } from '@quorate/core/suspension/lineage';
 import { silentLogger } from '@quorate/kit/logger';

@@ -12,8 +12,8 @@ import {
   isAbandoned,
   isSameGeneration,
   toAbandoned,
-} from '@quorate/core/cluster-backups/recovery/generation';
-import { isRestoreInProgress, type RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
+} from '@quorate/core/cluster-restore/recovery/generation';
+import { isRestoreInProgress, type RestoreRecord } from '@quorate/core/cluster-restore/restore/operation';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { HealthView } from '@quorate/core/health/health-view';
 import type { KnownMember } from '@quorate/core/join/known-member';

@@ -3,8 +3,8 @@
  */
 
 import type { RecoveryPlanOutput, RecoveryReport, Survivor } from '@quorate/core/api/recovery';
-import { planRecovery } from '@quorate/core/cluster-backups/recovery/recovery-plan';
-import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
+import { planRecovery } from '@quorate/core/cluster-restore/recovery/recovery-plan';
+import type { SurvivorReport } from '@quorate/core/cluster-restore/recovery/survivor-report';
 import { AppError } from '@quorate/core/errors/app-error';
 import { listBlockingChecks } from '@quorate/core/plans/check';
 

@@ -8,7 +8,7 @@ import {
   type GenerationMark,
   GenerationMarkSchema,
   isSameGeneration,
-} from '@quorate/core/cluster-backups/recovery/generation';
+} from '@quorate/core/cluster-restore/recovery/generation';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import * as z from 'zod';

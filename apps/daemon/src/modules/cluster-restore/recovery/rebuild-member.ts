@@ -12,7 +12,7 @@
 import { constants } from 'node:fs';
 import { cp, mkdir, open, readdir, rm, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { revisionBump } from '@quorate/core/cluster-backups/restore/revision-bump';
+import { revisionBump } from '@quorate/core/cluster-restore/restore/revision-bump';
 import { AppError } from '@quorate/core/errors/app-error';
 import { restoreSnapshot } from '@quorate/etcd/etcdutl';
 import { reapOrphan } from '@quorate/etcd/orphan';

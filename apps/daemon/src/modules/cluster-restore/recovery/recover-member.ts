@@ -1,14 +1,14 @@
 /**
  * Performs a quorum recovery, which makes this host the only member of a new generation. This file
  * defines the order of the steps and maintains `recovery/state.json`. The caller must have checked that the recovery is
- * allowed (`@quorate/core/cluster-backups/recovery/recovery-plan`) and must hold the lock on the data directory.
+ * allowed (`@quorate/core/cluster-restore/recovery/recovery-plan`) and must hold the lock on the data directory.
  *
  * Every step is idempotent, so repeating a call finishes it after a crash at any point. The survivor's data is not
  * modified until etcd has started successfully with its replacement.
  */
 import { cp, mkdir, rename, rm, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
+import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import { AppError } from '@quorate/core/errors/app-error';
 import { reapOrphan } from '@quorate/etcd/orphan';
 import { pathExists, syncDirectory } from '@quorate/kit/atomic-file';

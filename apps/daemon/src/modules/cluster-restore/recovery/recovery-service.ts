@@ -10,8 +10,8 @@
  * 3. The replica restarts, switches to the new data, and serves it.
  */
 import type { RecoveryPlanOutput, RecoveryReport, RecoveryStatus } from '@quorate/core/api/recovery';
-import { compareLogs } from '@quorate/core/cluster-backups/recovery/survivor-report';
-import type { PeerRecovery, RecoveryOrder } from '@quorate/core/cluster-backups/recovery/wire';
+import { compareLogs } from '@quorate/core/cluster-restore/recovery/survivor-report';
+import type { PeerRecovery, RecoveryOrder } from '@quorate/core/cluster-restore/recovery/wire';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { RecoveryJournal, RecoveryRequester } from './journal';

@@ -1,7 +1,7 @@
 /** The progress of a quorum recovery on this host, stored in `<data_dir>/recovery/state.json`. */
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RECOVERY_PHASES } from '@quorate/core/cluster-backups/recovery/phases';
+import { RECOVERY_PHASES } from '@quorate/core/cluster-restore/recovery/phases';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import * as z from 'zod';

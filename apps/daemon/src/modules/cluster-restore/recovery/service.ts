@@ -3,9 +3,9 @@
  * health checks.
  */
 import { setMaxListeners } from 'node:events';
-import type { OtherMember } from '@quorate/core/cluster-backups/recovery/recovery-plan';
-import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
-import { PeerRecoverySchema } from '@quorate/core/cluster-backups/recovery/wire';
+import type { OtherMember } from '@quorate/core/cluster-restore/recovery/recovery-plan';
+import type { SurvivorReport } from '@quorate/core/cluster-restore/recovery/survivor-report';
+import { PeerRecoverySchema } from '@quorate/core/cluster-restore/recovery/wire';
 import { succeeds } from '@quorate/core/errors/attempt';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { ReplicaClient } from '@quorate/host/replica-client';

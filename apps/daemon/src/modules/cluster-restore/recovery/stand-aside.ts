@@ -6,8 +6,8 @@
  * stops. If it is released or the timeout expires, it starts its etcd again.
  */
 
-import { compareLogs, type SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
-import type { PeerRecovery, RecoveryOrder } from '@quorate/core/cluster-backups/recovery/wire';
+import { compareLogs, type SurvivorReport } from '@quorate/core/cluster-restore/recovery/survivor-report';
+import type { PeerRecovery, RecoveryOrder } from '@quorate/core/cluster-restore/recovery/wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';

@@ -3,7 +3,7 @@
  * the report is available whether or not the daemon runs.
  */
 
-import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
+import type { SurvivorReport } from '@quorate/core/cluster-restore/recovery/survivor-report';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { WalSummary } from '@quorate/etcd/wal';
 

@@ -4,7 +4,7 @@
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { RestoreOperation, RestorePhase } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestoreOperation, RestorePhase } from '@quorate/core/cluster-restore/restore/operation';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { resumeRestoreAtBoot } from './boot';
 import { type Journal, openJournal } from './journal';

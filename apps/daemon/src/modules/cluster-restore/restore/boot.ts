@@ -2,7 +2,7 @@
  * Resumes a cluster restore when the replica starts, either after a crash or after the restart that the restore itself
  * triggers. This code runs before anything reads etcd's data directory.
  */
-import type { RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestoreRecord } from '@quorate/core/cluster-restore/restore/operation';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import type { Journal } from './journal';
 import { discardPrepared, swapBack, swapForward } from './swap';

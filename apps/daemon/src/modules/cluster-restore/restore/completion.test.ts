@@ -1,5 +1,5 @@
 import { AuditEntrySchema } from '@quorate/core/audit/entry';
-import type { RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestoreRecord } from '@quorate/core/cluster-restore/restore/operation';
 import { describe, expect, it } from 'vitest';
 import { buildRestoreCompletion } from './completion';
 import { restoreRecord } from './testing/records';

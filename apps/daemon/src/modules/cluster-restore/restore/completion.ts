@@ -3,12 +3,12 @@
  * afterward.
  */
 import type { AuditEntry } from '@quorate/core/audit/entry';
-import type { RestoreCounts } from '@quorate/core/cluster-backups/restore/counts';
+import type { RestoreCounts } from '@quorate/core/cluster-restore/restore/counts';
 import type {
   RestoreOperation,
   RestoreRecord,
   RestoreRequester,
-} from '@quorate/core/cluster-backups/restore/operation';
+} from '@quorate/core/cluster-restore/restore/operation';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { OutcomeRecord } from './store';
 

@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { RestorePhase } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestorePhase } from '@quorate/core/cluster-restore/restore/operation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';

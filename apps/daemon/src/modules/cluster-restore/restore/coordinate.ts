@@ -7,8 +7,8 @@
  * moment.
  */
 
-import type { RestoreOperation, RestoreVoter } from '@quorate/core/cluster-backups/restore/operation';
-import type { RestoreOrder, RestoreProgress } from '@quorate/core/cluster-backups/restore/wire';
+import type { RestoreOperation, RestoreVoter } from '@quorate/core/cluster-restore/restore/operation';
+import type { RestoreOrder, RestoreProgress } from '@quorate/core/cluster-restore/restore/wire';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { succeeds } from '@quorate/core/errors/attempt';
 import type { Clock } from '@quorate/kit/clock';

@@ -3,7 +3,7 @@
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { RestoreOperation } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestoreOperation } from '@quorate/core/cluster-restore/restore/operation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';

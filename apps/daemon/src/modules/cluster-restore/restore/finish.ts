@@ -1,5 +1,5 @@
-import { compareCounts, describeCounts, type RestoreCounts } from '@quorate/core/cluster-backups/restore/counts';
-import type { RestoreOperation, RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
+import { compareCounts, describeCounts, type RestoreCounts } from '@quorate/core/cluster-restore/restore/counts';
+import type { RestoreOperation, RestoreRecord } from '@quorate/core/cluster-restore/restore/operation';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { pluralize } from '@quorate/core/text/format';
 import { readNewestFirst } from '@quorate/etcd/database-file';

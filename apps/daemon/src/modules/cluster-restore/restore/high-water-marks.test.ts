@@ -1,4 +1,4 @@
-import type { RestoreReadiness } from '@quorate/core/cluster-backups/restore/wire';
+import type { RestoreReadiness } from '@quorate/core/cluster-restore/restore/wire';
 import { describe, expect, it } from 'vitest';
 import { findHighestRevision, nextGeneration } from './high-water-marks';
 import type { Journal } from './journal';

@@ -1,7 +1,7 @@
 /** Finds the highest revision and generation that this cluster has used, so that a restore never reuses them. */
-import type { RestoreOperation, RestoreVoter } from '@quorate/core/cluster-backups/restore/operation';
-import { firstRestoredRevision, maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
-import type { RestoreReadiness } from '@quorate/core/cluster-backups/restore/wire';
+import type { RestoreOperation, RestoreVoter } from '@quorate/core/cluster-restore/restore/operation';
+import { firstRestoredRevision, maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
+import type { RestoreReadiness } from '@quorate/core/cluster-restore/restore/wire';
 import type { Journal } from './journal';
 import type { RestoreStore } from './store';
 

@@ -1,4 +1,4 @@
-import { RESTORE_PHASES } from '@quorate/core/cluster-backups/restore/operation';
+import { RESTORE_PHASES } from '@quorate/core/cluster-restore/restore/operation';
 import { describe, expect, it } from 'vitest';
 import { describeRunningRestore, getDataSwitchTime } from './journal-status';
 import { RESTORE_ID, restoreRecord } from './testing/records';

@@ -1,6 +1,6 @@
 // Pure functions that derive status information from the record in the restore journal.
 
-import { isCommitted, isRestoreInProgress, type RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
+import { isCommitted, isRestoreInProgress, type RestoreRecord } from '@quorate/core/cluster-restore/restore/operation';
 import type { HealthCheckFacts } from '@quorate/core/health/catalog';
 
 type RunningRestore = Omit<HealthCheckFacts['RESTORE_RUNNING'], 'agoMs'> & { readonly startedAtMs: number };

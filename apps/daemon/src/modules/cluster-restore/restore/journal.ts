@@ -6,7 +6,7 @@ import {
   type RestoreRecord,
   RestoreRecordSchema,
   type RestoreRequester,
-} from '@quorate/core/cluster-backups/restore/operation';
+} from '@quorate/core/cluster-restore/restore/operation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';

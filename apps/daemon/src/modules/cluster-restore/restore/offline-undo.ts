@@ -7,7 +7,7 @@ import type {
   RestoreOperation,
   RestoreRecord,
   RestoreRequester,
-} from '@quorate/core/cluster-backups/restore/operation';
+} from '@quorate/core/cluster-restore/restore/operation';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Journal } from './journal';
 import { isUnreviewed } from './journal-status';

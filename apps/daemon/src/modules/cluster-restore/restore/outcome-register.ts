@@ -5,7 +5,7 @@
  * the coordinator.
  */
 
-import type { RestoreOperation } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestoreOperation } from '@quorate/core/cluster-restore/restore/operation';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { Clock } from '@quorate/kit/clock';

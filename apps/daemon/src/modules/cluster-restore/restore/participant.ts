@@ -12,9 +12,9 @@ import {
   type RestoreOperation,
   type RestoreRequester,
   type RestoreSource,
-} from '@quorate/core/cluster-backups/restore/operation';
-import { revisionBump } from '@quorate/core/cluster-backups/restore/revision-bump';
-import type { RestoreProgress } from '@quorate/core/cluster-backups/restore/wire';
+} from '@quorate/core/cluster-restore/restore/operation';
+import { revisionBump } from '@quorate/core/cluster-restore/restore/revision-bump';
+import type { RestoreProgress } from '@quorate/core/cluster-restore/restore/wire';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { syncDirectory } from '@quorate/kit/atomic-file';

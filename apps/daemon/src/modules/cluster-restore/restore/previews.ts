@@ -8,7 +8,7 @@ import {
   type RestorePreview,
   type UndoPlan,
 } from '@quorate/core/api/restore';
-import type { RestoreOperation } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestoreOperation } from '@quorate/core/cluster-restore/restore/operation';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { readRevision } from '@quorate/etcd/database-file';

@@ -1,4 +1,4 @@
-import type { RestoreReadiness } from '@quorate/core/cluster-backups/restore/wire';
+import type { RestoreReadiness } from '@quorate/core/cluster-restore/restore/wire';
 import { describe, expect, it } from 'vitest';
 import { checkReplicaReadiness } from './replica-readiness';
 

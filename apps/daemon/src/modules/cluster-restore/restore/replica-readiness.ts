@@ -1,4 +1,4 @@
-import type { RestoreReadiness } from '@quorate/core/cluster-backups/restore/wire';
+import type { RestoreReadiness } from '@quorate/core/cluster-restore/restore/wire';
 import { type Check, failed, passed } from '@quorate/core/plans/check';
 import { formatBytes } from '@quorate/core/text/format';
 

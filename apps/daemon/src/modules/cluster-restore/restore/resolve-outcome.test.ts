@@ -4,7 +4,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { RestorePhase } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestorePhase } from '@quorate/core/cluster-restore/restore/operation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock, type FakeClock } from '@quorate/kit/testing/fake-clock';

@@ -8,9 +8,9 @@ import {
   decideRestore,
   type PeerRestoreState,
   type RestoreDecision,
-} from '@quorate/core/cluster-backups/restore/decide';
-import type { RestoreOperation, RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
-import type { RestoreProgress } from '@quorate/core/cluster-backups/restore/wire';
+} from '@quorate/core/cluster-restore/restore/decide';
+import type { RestoreOperation, RestoreRecord } from '@quorate/core/cluster-restore/restore/operation';
+import type { RestoreProgress } from '@quorate/core/cluster-restore/restore/wire';
 import { errorChain } from '@quorate/core/errors/app-error';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';

@@ -4,8 +4,8 @@ import {
   isRestoreInProgress,
   type RestoreRecord,
   type RestoreRequester,
-} from '@quorate/core/cluster-backups/restore/operation';
-import type { ForwardedRestore, RestoreReadiness } from '@quorate/core/cluster-backups/restore/wire';
+} from '@quorate/core/cluster-restore/restore/operation';
+import type { ForwardedRestore, RestoreReadiness } from '@quorate/core/cluster-restore/restore/wire';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Feed } from '@quorate/kit/feed';
 import type { CoordinateDeps } from './coordinate';

@@ -8,8 +8,8 @@ import {
   isRestoreInProgress,
   type RestoreRecord,
   type RestoreRequester,
-} from '@quorate/core/cluster-backups/restore/operation';
-import type { ForwardedRestore, RestoreOrder, RestoreProgress } from '@quorate/core/cluster-backups/restore/wire';
+} from '@quorate/core/cluster-restore/restore/operation';
+import type { ForwardedRestore, RestoreOrder, RestoreProgress } from '@quorate/core/cluster-restore/restore/wire';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { createFeed } from '@quorate/kit/feed';
 import { isSwitchingData, isUnreviewed } from './journal-status';

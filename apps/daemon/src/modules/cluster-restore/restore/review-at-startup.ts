@@ -1,5 +1,5 @@
-import type { RestoreOperation } from '@quorate/core/cluster-backups/restore/operation';
-import { firstRestoredRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
+import type { RestoreOperation } from '@quorate/core/cluster-restore/restore/operation';
+import { firstRestoredRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import { AppError } from '@quorate/core/errors/app-error';
 import { systemClock } from '@quorate/kit/clock';
 import { keys } from '../../../platform/store/keys';

@@ -19,7 +19,7 @@ import {
   UndoPlanSchema,
   UndoRestoreInputSchema,
 } from '@quorate/core/api/restore';
-import type { RestoreRequester } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestoreRequester } from '@quorate/core/cluster-restore/restore/operation';
 import { type Actor, managesAccess } from '../../../platform/rpc/actor';
 import { t } from '../../../platform/rpc/init';
 import { getCallerIdentity } from '../../../platform/rpc/mutation-middleware';

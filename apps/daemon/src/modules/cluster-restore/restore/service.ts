@@ -10,7 +10,7 @@ import {
   RestoreProgressSchema,
   type RestoreReadiness,
   RestoreReadinessSchema,
-} from '@quorate/core/cluster-backups/restore/wire';
+} from '@quorate/core/cluster-restore/restore/wire';
 import { errorChain } from '@quorate/core/errors/app-error';
 import { succeeds } from '@quorate/core/errors/attempt';
 import { RESTORE_CONTENDER } from '@quorate/core/tasks/exclusion';

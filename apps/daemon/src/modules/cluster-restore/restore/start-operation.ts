@@ -3,7 +3,7 @@
  * operation's ID is derived from the request, and the request is recorded in etcd before any replica prepares.
  */
 
-import type { RestoreOperation, RestorePhase, RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestoreOperation, RestorePhase, RestoreRecord } from '@quorate/core/cluster-restore/restore/operation';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { RESTORE_CONTENDER } from '@quorate/core/tasks/exclusion';
 import type { Obstacle } from '../../../platform/operations/start';

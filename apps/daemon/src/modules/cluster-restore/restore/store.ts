@@ -3,8 +3,8 @@
  * that the plan and the final check use.
  */
 
-import { RestoreCountsSchema } from '@quorate/core/cluster-backups/restore/counts';
-import { RestoreRequesterSchema } from '@quorate/core/cluster-backups/restore/operation';
+import { RestoreCountsSchema } from '@quorate/core/cluster-restore/restore/counts';
+import { RestoreRequesterSchema } from '@quorate/core/cluster-restore/restore/operation';
 import { tryOrNull } from '@quorate/core/errors/attempt';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import type { Compare, EtcdClient, KeyValue, Op } from '@quorate/etcd/api';

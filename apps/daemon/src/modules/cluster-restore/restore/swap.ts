@@ -5,7 +5,7 @@
  */
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { RestoreOperation } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestoreOperation } from '@quorate/core/cluster-restore/restore/operation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { startCheckDirPath } from '@quorate/etcd/private-etcd';
 import { tempPlainSnapshotPath } from '@quorate/etcd/stored-snapshot';

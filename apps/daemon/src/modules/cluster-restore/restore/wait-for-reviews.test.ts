@@ -1,4 +1,4 @@
-import type { RestoreProgress } from '@quorate/core/cluster-backups/restore/wire';
+import type { RestoreProgress } from '@quorate/core/cluster-restore/restore/wire';
 import { expect, it } from 'vitest';
 import { RESTORE_ID, restoreOperation } from './testing/records';
 import { waitForVoterReviews } from './wait-for-reviews';

@@ -1,4 +1,4 @@
-import type { RestoreOperation, RestorePhase } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestoreOperation, RestorePhase } from '@quorate/core/cluster-restore/restore/operation';
 import type { Clock } from '@quorate/kit/clock';
 import type { FetchProgress } from './resolve-outcome';
 

@@ -1,7 +1,7 @@
 /** Accepts a review, and rolls back the records that the administrator has chosen. */
 
 import type { AcceptRestoreInput } from '@quorate/core/api/restore';
-import { describeChangeCounts } from '@quorate/core/cluster-backups/restore/review-text';
+import { describeChangeCounts } from '@quorate/core/cluster-restore/restore/review-text';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { tryParseJson } from '@quorate/core/text/json';

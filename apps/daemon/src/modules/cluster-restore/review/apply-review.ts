@@ -3,9 +3,9 @@
  * to switch the cluster's data calls `reviewDataSwitch`. See DESIGN.md.
  */
 
-import type { ChangeSummary, RestoreReview } from '@quorate/core/cluster-backups/restore/review';
-import { needsAcceptance } from '@quorate/core/cluster-backups/restore/review-text';
-import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
+import type { ChangeSummary, RestoreReview } from '@quorate/core/cluster-restore/restore/review';
+import { needsAcceptance } from '@quorate/core/cluster-restore/restore/review-text';
+import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import type { KeyValue, Op } from '@quorate/etcd/api';
 import { readRevision } from '@quorate/etcd/database-file';

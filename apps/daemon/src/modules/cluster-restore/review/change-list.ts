@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import type { RestoreChangesPage, RestoreChangesQuery } from '@quorate/core/api/restore';
 import { getKindTraits } from '@quorate/core/browse/kinds';
-import type { ChangeSummary, RestoreChange } from '@quorate/core/cluster-backups/restore/review';
+import type { ChangeSummary, RestoreChange } from '@quorate/core/cluster-restore/restore/review';
 
 /** A change, with the etcd key of the record that it describes. */
 export type RecordChange = RestoreChange & { readonly key: string };

@@ -1,7 +1,7 @@
 // Tests what a restore changes and what it must not change, without etcd.
 
 import { filterKinds } from '@quorate/core/browse/kinds';
-import { needsAcceptance } from '@quorate/core/cluster-backups/restore/review-text';
+import { needsAcceptance } from '@quorate/core/cluster-restore/restore/review-text';
 import { publicKeySha256 } from '@quorate/pki/chain';
 import { generateKey } from '@quorate/pki/keys';
 import { nodeSerial } from '@quorate/pki/names';

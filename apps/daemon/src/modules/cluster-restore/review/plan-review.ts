@@ -2,8 +2,8 @@
  * Compares the data that a restore or an undo replaces with the data that it switches to. The plan that a user sees and
  * the review that is stored afterward both come from `planReview`, which is pure.
  */
-import type { ChangeSummary } from '@quorate/core/cluster-backups/restore/review';
-import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
+import type { ChangeSummary } from '@quorate/core/cluster-restore/restore/review';
+import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import type { KeyValue } from '@quorate/etcd/api';
 import * as z from 'zod';
 import { type ReviewRecord, reviewCodec } from '../../../platform/restore-hold';

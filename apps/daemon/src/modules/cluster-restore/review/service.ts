@@ -1,6 +1,6 @@
 /** Shows and accepts the review of the latest restore, follows the hold, and reports it to the health checks. */
 import type { AcceptRestoreInput, RestoreChangesPage } from '@quorate/core/api/restore';
-import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
+import type { RestoreReview } from '@quorate/core/cluster-restore/restore/review';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';

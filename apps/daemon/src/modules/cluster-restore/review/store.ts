@@ -5,7 +5,7 @@ import {
   RestoreChangeSchema,
   type RestoreReview,
   RestoreReviewSchema,
-} from '@quorate/core/cluster-backups/restore/review';
+} from '@quorate/core/cluster-restore/restore/review';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Compare, EtcdClient, Op } from '@quorate/etcd/api';
 import * as z from 'zod';

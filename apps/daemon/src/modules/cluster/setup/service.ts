@@ -3,7 +3,7 @@
  * replace the replica's empty cluster. See DESIGN.md.
  */
 import type { SetupJoinInput, SetupJoinOutput, SetupRecoverInput, SetupStatus } from '@quorate/core/api/setup';
-import type { RecoveryKitContent } from '@quorate/core/cluster-backups/recovery/kit';
+import type { RecoveryKitContent } from '@quorate/core/cluster-restore/recovery/kit';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { type Invitation, mayRunVms, parseInvitation } from '@quorate/core/join/invitation';
 import type { Logger } from '@quorate/kit/logger';

@@ -5,7 +5,7 @@
  */
 import { mkdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { maxRevision, revisionBump } from '@quorate/core/cluster-backups/restore/revision-bump';
+import { maxRevision, revisionBump } from '@quorate/core/cluster-restore/restore/revision-bump';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient } from '@quorate/etcd/api';
 import { readRevision } from '@quorate/etcd/database-file';

@@ -6,7 +6,7 @@
  */
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { RecoveryKitContent } from '@quorate/core/cluster-backups/recovery/kit';
+import type { RecoveryKitContent } from '@quorate/core/cluster-restore/recovery/kit';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
 import { readFileIfExists, syncDirectory, writeFileAtomic } from '@quorate/kit/atomic-file';

@@ -8,7 +8,7 @@ import {
   highestKnownIndex,
   type KnownMemberResponse,
   KnownMemberResponseSchema,
-} from '@quorate/core/cluster-backups/recovery/stale-data';
+} from '@quorate/core/cluster-restore/recovery/stale-data';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import { DATA_CORRUPT_REASON } from '@quorate/etcd/start-failure';

@@ -3,7 +3,7 @@
  * file `fence-floor` in the data directory. It never issues a token: the job queue does. See DESIGN.md.
  */
 import { join } from 'node:path';
-import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
+import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import { MAX_FENCE_FLOOR, planFenceLevel } from '@quorate/core/jobs/fence-offset';
 import { createLatch } from '@quorate/kit/abort';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';

@@ -3,8 +3,8 @@
  * that a backup job reads only the records that concern it.
  */
 
-import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
 import { dropMisdated } from '@quorate/core/cluster-backups/snapshots/order';
+import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import type { KeyValue } from '@quorate/etcd/api';
 import { memoizeByObject } from '@quorate/kit/memoize';

@@ -3,7 +3,7 @@
  * brings all VM records up to date in one pass. See "After a restore" in DESIGN.md.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
+import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';

@@ -7,7 +7,7 @@
 import { getCopiesDigest } from '@quorate/agent/client/copies-digest';
 import type { UnmanagedReason, UnmanagedVm } from '@quorate/core/api/unmanaged-vms';
 import type { VmTask } from '@quorate/core/api/vms';
-import { maxRevision } from '@quorate/core/cluster-backups/restore/revision-bump';
+import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import { hasProcess, type VmSpec, type VmStatus } from '@quorate/core/vms/vm';

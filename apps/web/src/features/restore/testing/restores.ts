@@ -1,6 +1,6 @@
 /** Test fixtures for the status and the plan of a cluster restore. */
 import type { RestorePlan, RestoreStatus } from '@quorate/core/api/restore';
-import type { RestorePhase } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestorePhase } from '@quorate/core/cluster-restore/restore/operation';
 
 export const SNAPSHOT = 'quorate-20261121T031500Z.db';
 

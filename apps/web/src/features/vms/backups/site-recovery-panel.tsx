@@ -4,7 +4,7 @@ import {
   SiteRestoreResultSchema,
   type SiteStatus,
 } from '@quorate/core/api/site';
-import { describeDisarmedHostRisk } from '@quorate/core/cluster-backups/recovery/generation';
+import { describeDisarmedHostRisk } from '@quorate/core/cluster-restore/recovery/generation';
 import { pluralize } from '@quorate/core/text/format';
 import { useQuery } from '@tanstack/react-query';
 import { ArchiveRestore, CloudUpload } from 'lucide-react';

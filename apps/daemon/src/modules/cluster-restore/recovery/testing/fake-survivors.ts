@@ -1,5 +1,5 @@
 /** Test fixtures for a cluster of five voters (n1 to n5) that has lost quorum. */
-import type { SurvivorReport } from '@quorate/core/cluster-backups/recovery/survivor-report';
+import type { SurvivorReport } from '@quorate/core/cluster-restore/recovery/survivor-report';
 import type { ClusterSurvey, PeerState } from '../plan';
 
 const CLUSTER = '0123456789abcdef';

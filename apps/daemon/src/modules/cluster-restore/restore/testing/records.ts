@@ -1,4 +1,4 @@
-import type { RestoreOperation, RestoreRecord } from '@quorate/core/cluster-backups/restore/operation';
+import type { RestoreOperation, RestoreRecord } from '@quorate/core/cluster-restore/restore/operation';
 
 export const RESTORE_ID = '00112233445566aa';
 

@@ -1,4 +1,4 @@
-import type { RestoreReview } from '@quorate/core/cluster-backups/restore/review';
+import type { RestoreReview } from '@quorate/core/cluster-restore/restore/review';
 
 /** Builds the review of a restore. By default, it is pending because of one rule that needs a decision. */
 export const restoreReview = (overrides: Partial<RestoreReview> = {}): RestoreReview => ({
