@@ -34,6 +34,18 @@ test.describe('pools and images', () => {
     await expectAccessibleAndResponsive(page, 'pool');
   });
 
+  test('does not upload an empty file as an image', async ({ page, vmsPage }) => {
+    await resetAndGoTo(page, '/images?new=1');
+    await vmsPage.press('Continue');
+    const dialog = page.getByRole('dialog');
+    await dialog
+      .locator('input[type=file]')
+      .setInputFiles({ name: 'empty.img', mimeType: 'application/octet-stream', buffer: Buffer.alloc(0) });
+    await expect(dialog.getByRole('button', { name: 'Add', exact: true })).toHaveAccessibleDescription(
+      'The file is empty.',
+    );
+  });
+
   test('warns about a host that is not trusted, and shows why a pool was rejected', async ({ page, vmsPage }) => {
     await resetAndGoTo(page, '/storage?new=1');
     const dialog = page.getByRole('dialog');

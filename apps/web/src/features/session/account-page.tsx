@@ -1,7 +1,9 @@
+import { useQueryClient } from '@tanstack/react-query';
 import { useEffect, useState } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { FormText } from '../../components/form/fields';
 import { Form } from '../../components/form/form';
+import { useTRPC } from '../../lib/api-context';
 import type { SessionUser } from '../../lib/session/session';
 import { useSession, useSessionState } from '../../lib/session/session-context';
 import { useApiMutation } from '../../lib/use-api-mutation';
@@ -128,10 +130,16 @@ const TwoFactorPanel = ({ user, disabledReason }: TwoFactorPanelProps) => {
 /** Changes the current user's password, which also revokes the user's other sessions. */
 const PasswordPanel = ({ user, disabledReason }: PasswordPanelProps) => {
   const session = useSession();
+  const trpc = useTRPC();
+  const queryClient = useQueryClient();
   const { form, control } = usePasswordForm(user.userName);
   const mutation = useApiMutation({
     run: session.api.account.changePassword.mutate,
     onSuccess: () => form.reset(),
+    onSettled: () =>
+      Promise.all(
+        [trpc.access.sessions, trpc.account].map((router) => queryClient.invalidateQueries(router.pathFilter())),
+      ),
   });
   return (
     <Panel title="Password">

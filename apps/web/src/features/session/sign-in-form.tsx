@@ -108,7 +108,12 @@ export const SignInForm = ({ options, sessionFailure, onUseToken }: SignInFormPr
       {!request.failure && <ProviderSignOut />}
       {!request.failure && restoreMarker && <RestoreNotice marker={restoreMarker} />}
       {!request.failure && !restoreMarker && sessionFailure && (
-        <FailureNotice tone="warning" failure={sessionFailure} errorTitle="You have been signed out" />
+        <FailureNotice
+          tone="warning"
+          failure={sessionFailure}
+          errorTitle="You have been signed out"
+          hint={sessionFailure.code === 'SESSION_EXPIRED' ? 'Sign in again.' : null}
+        />
       )}
       {oidc.failure && <FailureNotice failure={oidc.failure} errorTitle="Single sign-on failed" />}
       <GateForm form={form} onSubmit={signIn}>

@@ -82,9 +82,11 @@ export const AddImageDialog = ({
   const submitBlockedReason =
     source === 'file' && file === null
       ? 'Choose a file first.'
-      : findResource(existingImages, qualify(name))
-        ? `An image named ${name} already exists.`
-        : null;
+      : upload?.size === 0
+        ? 'The file is empty.'
+        : findResource(existingImages, qualify(name))
+          ? `An image named ${name} already exists.`
+          : null;
   return (
     <FormDialog
       form={form}
