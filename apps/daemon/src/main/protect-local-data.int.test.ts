@@ -16,7 +16,8 @@ const check = () => checkWith(false);
 
 it('lets a new host join, but not a single host with data, whether its daemon runs or not', async () => {
   await host.call('mutation', 'access.init', { userName: 'ada', password: 'seven quiet harbors at noon' });
-  await host.call('mutation', 'backups.create', {});
+  // The host reports its backup directory shortly after it has started.
+  await expect.poll(() => host.call('mutation', 'backups.create', {})).toBeDefined();
   await host.call('mutation', 'kv.put', { key: 'deleted', value: '1' });
   await expect.poll(check).toMatch(/which has keys$/);
   await host.call('mutation', 'kv.delete', { key: 'deleted' });

@@ -16,7 +16,7 @@ export const resourceRoutes = {
   ...networksRoutes,
   ...vmBackupsRoutes,
   ...vmsRoutes,
-  ...monitoringRoutes,
+  history: monitoringRoutes.history,
   ...siteRecoveryRoutes,
   devices: hostsRoutes.devices,
   nodes: hostsRoutes.nodes,

@@ -16,8 +16,10 @@ import { fromTrpcError } from '../../platform/rpc/trpc-error';
 import { clusterRoutes } from '../cluster/routes';
 import { hostsRoutes } from '../hosts/routes';
 import { jobsRoutes } from '../jobs/routes';
+import { monitoringRoutes } from '../monitoring/routes';
 import { networksRoutes } from '../networks/routes';
 import { projectsRoutes } from '../projects/routes';
+import { settingsRoutes } from '../settings/routes';
 import { storageRoutes } from '../storage/routes';
 import { vmBackupsRoutes } from '../vm-backups/routes';
 import { vmsRoutes } from '../vms/routes';
@@ -42,6 +44,8 @@ const getRouter = lazy(() =>
   t.router({
     ...jobsRoutes,
     ...clusterRoutes,
+    ...settingsRoutes,
+    ...monitoringRoutes,
     ...storageRoutes,
     ...projectsRoutes,
     ...networksRoutes,
