@@ -13,6 +13,7 @@ import { authorizeCall } from '../../platform/rpc/procedures';
 import type { ProjectScope } from '../../platform/rpc/project-scope';
 import type { ApiServices } from '../../platform/rpc/services';
 import { fromTrpcError } from '../../platform/rpc/trpc-error';
+import { certificatesRoutes } from '../certificates/routes';
 import { clusterRoutes } from '../cluster/routes';
 import { hostsRoutes } from '../hosts/routes';
 import { jobsRoutes } from '../jobs/routes';
@@ -44,6 +45,7 @@ const getRouter = lazy(() =>
   t.router({
     ...jobsRoutes,
     ...clusterRoutes,
+    ...certificatesRoutes,
     ...settingsRoutes,
     ...monitoringRoutes,
     ...storageRoutes,
@@ -56,7 +58,8 @@ const getRouter = lazy(() =>
 );
 const getDeclarations = lazy(() => new Map(listProcedures(getRouter()).map((entry) => [entry.procedure, entry])));
 
-const getDeclaration = (procedure: string) => {
+/** Throws `INTERNAL` for a procedure of a module that `getRouter` does not list. */
+export const getDeclaration = (procedure: string) => {
   const declaration = getDeclarations().get(procedure);
   if (declaration === undefined) throw new AppError('INTERNAL', { message: `unknown procedure ${procedure}` });
   return declaration;
