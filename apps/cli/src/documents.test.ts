@@ -8,6 +8,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { ACTIONS, formatCommand, isAction } from '@quorate/core/steps/actions';
 import { createProgram as createDaemon } from '@quorate/daemon/cli/program';
 import { listConfigKeys } from '@quorate/daemon/config/config-keys';
 import { loadConfig } from '@quorate/daemon/config/load-config';
@@ -144,10 +145,41 @@ const NOT_MESSAGES = [
   'packages/restic/src/repository.ts',
 ];
 
+/** Appends the commands of a source file's `step` and `shellCommand` calls, so that their options are checked too. */
+const expandSteps = (source: string): string => {
+  const steps = [...source.matchAll(/\bstep\('([a-z-]+)', [^,'`\n]+, ['`]([^'`\n]*)/g)].flatMap(
+    ([, action = '', rest]) => (isAction(action) ? [`"${formatCommand(action, null, rest)}"`] : []),
+  );
+  const shell = [...source.matchAll(/\bshellCommand\(['`]([^'`\n]*)/g)].map(([, words]) => `"quorate ${words}"`);
+  return [source, ...steps, ...shell].join('\n');
+};
+
+describe('the actions of next steps', () => {
+  it('are commands of the CLI that accept their target', async () => {
+    const commands = Object.values(ACTIONS).map(({ command, target }) => ({
+      variables: {},
+      words: ['quorate', ...command.split(' '), ...(target === undefined ? [] : ['1'])],
+    }));
+    const errors = await collectErrors(commands, validateCommand);
+    // A step leaves further arguments to the user.
+    expect(errors.filter(({ rejection }) => !/missing required argument|required option/.test(rejection))).toEqual([]);
+  });
+});
+
 describe('commands in messages and scripts', () => {
   it('exist, with their options', async () => {
     const root = path.resolve(import.meta.dirname, '../../..');
-    const pattern = ['-e', 'quorate ', '--', 'apps', 'packages', 'deploy', 'integrations', 'examples', 'scripts'];
+    const pattern = [
+      '-E',
+      'quorate |steps/advice',
+      '--',
+      'apps',
+      'packages',
+      'deploy',
+      'integrations',
+      'examples',
+      'scripts',
+    ];
     const files = execFileSync('git', ['grep', '-lI', ...pattern, ...NOT_MESSAGES.map((file) => `:!${file}`)], {
       cwd: root,
       encoding: 'utf8',
@@ -155,7 +187,7 @@ describe('commands in messages and scripts', () => {
     const errors: string[] = [];
     let checked = 0;
     for (const file of files.trim().split('\n')) {
-      const text = (await readFile(path.join(root, file), 'utf8')).replaceAll(/\$\{[^{}]*\}/g, '…');
+      const text = expandSteps(await readFile(path.join(root, file), 'utf8')).replaceAll(/\$\{[^{}]*\}/g, '…');
       const mentions = [...text.matchAll(/(?<=["'`])(?:sudo )?(quorate [a-z][^"'`\n\\|&;#(),$]*)/g)].map(
         ([, typed = '']) => ({ variables: {}, words: typed.trim().split(/ +/) }),
       );

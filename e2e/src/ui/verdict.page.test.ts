@@ -28,7 +28,7 @@ test('is green once a VM needs no HA and no backup, except during an incident', 
 
   await post('/v1/ha/suspend', { reason: 'new switch' });
   const card = page.getByRole('article', { name: /High availability is .*suspended/ });
-  await expect(card.getByRole('button', { name: 'View hosts' })).toBeVisible(WAIT);
+  await expect(card.getByRole('button', { name: 'Show hosts' })).toBeVisible(WAIT);
   await card.getByRole('link', { name: /^Timeline/ }).click();
   await post('/v1/ha/resume', {});
   await expect(card).toContainText('Ended', WAIT);

@@ -250,12 +250,18 @@ const notQuorateError = (url: string, status: number): AppError =>
 export const problemToError = (problem: Problem, response: FetchResponse | null): AppError => {
   const retryAfter = response?.headers.get('retry-after') ?? null;
   const data = { ...problem.data, requestId: problem.requestId, ...(retryAfter === null ? {} : { retryAfter }) };
-  return toReplicaError({ code: problem.code, message: problem.detail, hint: problem.hint, data });
+  return toReplicaError({
+    code: problem.code,
+    message: problem.detail,
+    hint: problem.hint,
+    steps: problem.steps,
+    data,
+  });
 };
 
 /** Converts an error that a replica sent, for a request or for one item of a batch, to an `AppError`. */
-export const toReplicaError = ({ code, message, hint, data }: ItemError): AppError => {
+export const toReplicaError = ({ code, message, hint, steps, data }: ItemError & Pick<Problem, 'steps'>): AppError => {
   // A newer daemon may use codes that this client does not know. Its code and message are passed on as text.
-  if (!isErrorCode(code)) return new AppError('INTERNAL', { message: `${code}: ${message}`, hint, data });
-  return new AppError(code, { message, hint, data });
+  if (!isErrorCode(code)) return new AppError('INTERNAL', { message: `${code}: ${message}`, hint, steps, data });
+  return new AppError(code, { message, hint, steps, data });
 };

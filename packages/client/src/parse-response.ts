@@ -2,7 +2,10 @@
  * Parses tRPC responses. This module deliberately avoids zod, because it is part of the dashboard's initial bundle, of
  * which zod would make up a fifth. A value that does not have the expected shape yields null, never a partial result.
  */
+
 import type { Problem } from '@quorate/core/errors/problem';
+import { stepsOf } from '@quorate/core/steps/advice';
+import type { Step } from '@quorate/core/steps/step-schema';
 import type { KnownReplica } from './endpoints';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -58,8 +61,14 @@ const readProblem = (fields: Fields | null): Problem | null => {
     typeof requestId !== 'string'
   )
     return null;
-  return { type, title, status, code, detail, hint, requestId, data: { ...asObject(data) } };
+  const steps = Array.isArray(fields.steps) ? fields.steps.filter(isStep) : [];
+  return { type, title, status, code, detail, hint, ...stepsOf({ steps }), requestId, data: { ...asObject(data) } };
 };
 
 const asObject = (value: unknown): Fields | null =>
   typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : null;
+
+const isStep = (value: unknown): value is Step => {
+  const { action, target, command } = { ...asObject(value) };
+  return typeof action === 'string' && typeof command === 'string' && (target === null || typeof target === 'string');
+};

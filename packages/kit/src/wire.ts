@@ -9,6 +9,8 @@ import { Duplex } from 'node:stream';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import type { Progress } from '@quorate/core/nodes/link';
+import { stepsOf } from '@quorate/core/steps/advice';
+import { StepsSchema } from '@quorate/core/steps/step-schema';
 import { formatBytes } from '@quorate/core/text/format';
 import { describeIssue } from '@quorate/core/text/validation';
 import * as z from 'zod';
@@ -38,6 +40,7 @@ const FailureSchema = z.object({
   code: z.string(),
   message: z.string(),
   hint: z.string(),
+  steps: StepsSchema,
   data: z.record(z.string(), z.unknown()),
 });
 
@@ -275,17 +278,18 @@ const encodeFailure = (thrown: unknown): Buffer => {
       code: error.code,
       message: errorChain(error).join(': ').slice(0, MAX_ERROR_TEXT_CHARS),
       hint: error.hint,
+      ...stepsOf(error),
       data: error.data,
     }),
   );
 };
 
 const decodeFailure = (body: Buffer): AppError => {
-  const { code, message, hint, data } = FailureSchema.parse(JSON.parse(body.toString()));
+  const { code, message, hint, steps, data } = FailureSchema.parse(JSON.parse(body.toString()));
   return new AppError(isErrorCode(code) ? code : 'INTERNAL', {
     message: message.slice(0, MAX_ERROR_TEXT_CHARS),
     hint: hint.slice(0, MAX_ERROR_TEXT_CHARS),
-    data: body.length > 4 * MAX_ERROR_TEXT_CHARS ? {} : data,
+    ...(body.length > 4 * MAX_ERROR_TEXT_CHARS ? {} : { steps, data }),
   });
 };
 

@@ -2,6 +2,7 @@
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Incident, IncidentDetails, ListIncidentsOutput, NextStep } from '@quorate/core/api/incidents';
+import { formatCommand } from '@quorate/core/steps/actions';
 import { formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
@@ -9,27 +10,11 @@ import { colorize } from '../terminal';
 import { formatHealthChecks, formatSection, SEVERITY_STYLES } from './status';
 import { type DisplayOptions, formatKeyValues, formatTable } from './table';
 
-/** The command for each action, without its target. The text of a step without a command names its own. */
-const COMMANDS = {
-  'replace-host': 'host replace',
-  'show-host': 'host show',
-  'show-host-network': 'host network show',
-  'show-host-disks': 'host disk list',
-  'replace-disk': 'storage replace-disk',
-  'show-storage': 'storage status',
-  'show-pool': 'storage show',
-  'show-vm': 'vm show',
-  'show-cluster-backups': 'cluster backup status',
-  'show-vm-backups': null,
-  'show-help': null,
-} as const satisfies Record<NextStep['action'], string | null>;
-
 const MAX_SUMMARIZED = 3;
 
+/** A text that quotes a command needs no second one. */
 const formatNextStep = ({ text, action, target }: NextStep): string =>
-  COMMANDS[action] === null || text.includes('"quorate ')
-    ? text
-    : `${text} Command: ${['quorate', COMMANDS[action], ...(target === null ? [] : [target])].join(' ')}`;
+  action === 'show-help' || text.includes('"quorate ') ? text : `${text} Command: ${formatCommand(action, target)}`;
 
 const formatOpenIncident = (incident: Incident, { healthChecks }: ClusterStatus, terminal: DisplayOptions): string => {
   const { id, severity, title, effect, response, nextStep, since } = incident;

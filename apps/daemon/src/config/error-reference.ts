@@ -6,7 +6,7 @@ export const renderErrorReference = (): string => {
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(
       ([code, row]) =>
-        `| \`${code}\` | ${row.http} | \`${row.trpc}\` | ${row.exit} | ${row.remedy.replaceAll('|', '\\|').replaceAll('<', '&lt;')}${renderDetailsLink(code)} |`,
+        `| \`${code}\` | ${row.http} | \`${row.trpc}\` | ${row.exit} | ${String(row.remedy).replaceAll('|', '\\|').replaceAll('<', '&lt;')}${renderDetailsLink(code)} |`,
     );
   return `${[INTRODUCTION, ['| Code | HTTP status | tRPC code | Exit status | What to do |', '|---|--:|---|--:|---|', ...rows].join('\n')].join('\n\n')}\n`;
 };

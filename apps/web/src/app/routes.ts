@@ -31,10 +31,11 @@ import {
   Users,
 } from 'lucide-react';
 import { createEagerComponent, createLazyComponent, type LazyComponent } from '../lib/lazy-component';
+import { MEMBER_PATHS, type PagePath } from '../lib/page-link';
 import { OverviewRoute } from './overview-route';
 
 export type Route = {
-  readonly path: string;
+  readonly path: PagePath;
   readonly label: string;
   readonly icon: LucideIcon;
   /** The page's documentation, as a path below `/docs/`. */
@@ -210,31 +211,24 @@ export const routes: readonly Route[] = [
 
 const loadMemberRoutes = () => import('./member-routes');
 
-/** The pages of a user with the member role, by path, and how they differ from the pages of other users. */
-const MEMBER_PAGES: Readonly<Record<string, Partial<Route>>> = {
+/** How the pages of a user with the member role differ from the pages of other users. */
+const MEMBER_PAGES: Readonly<Partial<Record<PagePath, Partial<Route>>>> = {
   '/': {
     help: 'guides/projects',
     page: createLazyComponent(async () => (await loadMemberRoutes()).MemberOverviewRoute),
   },
-  '/vms': {},
-  '/apply': {},
-  '/images': {},
-  '/networks': {},
-  '/backups': {},
   '/jobs': {
     label: 'Tasks',
     help: 'guides/virtual-machines',
     page: createLazyComponent(async () => (await loadMemberRoutes()).MemberTasksRoute),
   },
-  '/events': {},
   '/access': {
     label: 'API access',
     page: createLazyComponent(async () => (await loadMemberRoutes()).MemberTokensRoute),
   },
-  '/account': {},
 };
 const memberRoutes = routes
-  .filter(({ path }) => path in MEMBER_PAGES)
+  .filter(({ path }) => MEMBER_PATHS.some((memberPath) => memberPath === path))
   .map((route) => ({ ...route, ...MEMBER_PAGES[route.path] }));
 
 /** Lists the pages for a cluster role. */

@@ -5,6 +5,7 @@ import { CopyButton } from '../ui/copy-button';
 import { Notice } from '../ui/notice';
 import { DocumentLink } from './document-link';
 import { usePageContext } from './page-context';
+import { TextWithTimes } from './text-with-times';
 
 type FailureNoticeProps = {
   readonly failure: ApiFailure;
@@ -25,7 +26,8 @@ export const FailureNotice = ({ failure, errorTitle, tone = 'critical', hint = n
   return (
     <Notice tone={tone} role={tone === 'critical' ? 'alert' : 'status'} title={errorTitle}>
       <p>
-        {failure.message} <span className="text-soft">{hint ?? failure.hint}</span>
+        <TextWithTimes text={failure.message} steps={failure.steps} />{' '}
+        <span className="text-soft">{hint ?? <TextWithTimes text={failure.hint} steps={failure.steps} />}</span>
       </p>
       <FailureDetails failure={failure} />
     </Notice>

@@ -1,9 +1,10 @@
 import type { HealthCheck } from '@quorate/core/health/health-check';
+import { isAction } from '@quorate/core/steps/actions';
 import { type ReactNode, useState } from 'react';
-import { navigate } from '../lib/navigate';
 import { Button } from '../ui/button';
 import { TONE_STYLES } from '../ui/tone';
 import { DocumentLink } from './document-link';
+import { StepButton } from './step-button';
 import { TextWithTimes } from './text-with-times';
 
 type HealthCheckListProps = {
@@ -22,7 +23,7 @@ export const HealthCheckList = ({ label, checks, renderAction }: HealthCheckList
 );
 
 const Item = ({ check, action }: { readonly check: HealthCheck; readonly action: ReactNode }) => {
-  const { severity, title, impact, evidence, remedy, button, guide = '' } = check;
+  const { severity, title, impact, evidence, remedy, steps, guide = '' } = check;
   const isAdvice = severity === 'info';
   const style = TONE_STYLES[isAdvice ? 'neutral' : severity];
   const [isOpen, setIsOpen] = useState(false);
@@ -42,18 +43,14 @@ const Item = ({ check, action }: { readonly check: HealthCheck; readonly action:
               ...(isOpen ? [impact, ...(isAdvice ? [observed] : []), remedy] : []),
             ].map((text) => (
               <p key={text}>
-                <TextWithTimes text={text} />
+                <TextWithTimes text={text} steps={steps} />
               </p>
             ))}
             {isOpen && <DocumentLink to={guide}>Documentation</DocumentLink>}
           </div>
         </div>
         <div className="flex flex-wrap items-center gap-1">
-          {isAdvice && button && (
-            <Button size="small" onClick={() => navigate(button.href)}>
-              {button.label}
-            </Button>
-          )}
+          {isAdvice && check.action !== undefined && isAction(check.action) && <StepButton action={check.action} />}
           <Button
             size="small"
             variant="quiet"

@@ -1,16 +1,15 @@
 // Shows incidents in the status line of every page, and as cards on the Overview and Incidents pages.
 
 import type { Incident, NextStep } from '@quorate/core/api/incidents';
-import { NEXT_STEP_LABELS } from '@quorate/core/incidents/next-step';
+import { isAction } from '@quorate/core/steps/actions';
 import type { ReactNode } from 'react';
-import { navigate } from '../lib/navigate';
-import { Button } from '../ui/button';
+import { pageLink } from '../lib/page-link';
 import { TONE_STYLES } from '../ui/tone';
 import { DocumentLink } from './document-link';
-import { hostPagePath } from './host-link';
 import { usePageContext } from './page-context';
 import { PageLink } from './page-link';
 import { StatusMessage } from './status-line';
+import { StepButton } from './step-button';
 import { TextWithTimes } from './text-with-times';
 import { TimeText } from './time-text';
 
@@ -18,20 +17,7 @@ type IncidentProps = { readonly incident: Incident };
 
 const LINK_CLASSES = 'py-1 text-xs font-medium underline underline-offset-4';
 
-const NEXT_STEP_PATHS = {
-  'replace-host': (host) => `${hostPagePath(host)}&action=replace`,
-  'show-host': (host) => hostPagePath(host),
-  'show-host-network': (host) => hostPagePath(host, 'network'),
-  'show-host-disks': (host) => hostPagePath(host, 'disks'),
-  'replace-disk': (osd) => `/storage?replace=${osd}`,
-  'show-storage': () => '/storage',
-  'show-pool': (pool) => `/storage?name=${encodeURIComponent(pool)}`,
-  'show-vm': (vm) => `/vms?name=${encodeURIComponent(vm)}`,
-  'show-cluster-backups': () => '/backups',
-  'show-vm-backups': () => '/backups',
-} as const satisfies Record<Exclude<NextStep['action'], 'show-help'>, (target: string) => string>;
-
-export const incidentPath = ({ id }: Pick<Incident, 'id'>): string => `/incidents?id=${id}`;
+export const incidentPath = ({ id }: Pick<Incident, 'id'>): string => pageLink('/incidents', { id });
 
 export const IncidentMessage = ({ incident }: IncidentProps) => (
   <StatusMessage
@@ -73,7 +59,7 @@ export const IncidentCard = ({ incident, isBrief = false, children }: IncidentCa
         </p>
         {isOpen && !isBrief && (
           <p className="text-soft">
-            <TextWithTimes text={incident.nextStep.text} />
+            <TextWithTimes text={incident.nextStep.text} steps={incident.nextStep.steps} />
           </p>
         )}
       </div>
@@ -109,20 +95,13 @@ const Actions = ({ incident, children }: IncidentProps & { readonly children?: R
 );
 
 const NextStepButton = ({ action, target }: NextStep) => {
-  const { status, disabledReasonFor } = usePageContext();
+  const { status } = usePageContext();
+  if (action !== 'show-help') return <StepButton action={action} target={target} />;
   const check = status.healthChecks.find(({ code }) => code === target);
-  const label = NEXT_STEP_LABELS[action];
-  const button = action === 'show-help' ? check?.button : { label, href: NEXT_STEP_PATHS[action](target ?? '') };
-  if (button === undefined)
-    return (
-      <DocumentLink to={check?.guide ?? 'troubleshooting/'} className={LINK_CLASSES}>
-        {label}
-      </DocumentLink>
-    );
-  const disabledReason = action.startsWith('replace-') ? disabledReasonFor('admin') : null;
+  if (check?.action !== undefined && isAction(check.action)) return <StepButton action={check.action} />;
   return (
-    <Button size="small" disabledReason={disabledReason} onClick={() => navigate(button.href)}>
-      {button.label}
-    </Button>
+    <DocumentLink to={check?.guide ?? 'troubleshooting/'} className={LINK_CLASSES}>
+      Show how to fix it
+    </DocumentLink>
   );
 };

@@ -3,8 +3,11 @@
 import { toClientError } from '@quorate/client/client-error';
 import { type AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
+import { stepsOf } from '@quorate/core/steps/advice';
+import type { Step } from '@quorate/core/steps/step-schema';
 import { capitalizeSentence } from './format';
 import { replaceCommands } from './replace-commands';
+import { replaceSteps } from './replace-steps';
 
 /**
  * A failed API call, prepared for display: what happened, what to do, and the request ID to quote in a support request.
@@ -13,6 +16,8 @@ export type ApiFailure = {
   readonly code: ErrorCode | 'UNKNOWN';
   readonly message: string;
   readonly hint: string;
+  /** The steps whose places `message` and `hint` name. `TextWithTimes` links them. */
+  readonly steps?: readonly Step[];
   /** Empty when the request never reached a daemon. */
   readonly requestId: string;
   /**
@@ -37,8 +42,9 @@ const fromAppError = (error: AppError): ApiFailure => {
   const { requestId = '' } = error.data;
   return {
     code: error.code,
-    message: toSentence(replaceCommands(error.message)),
-    hint: getDashboardHint(error.code) ?? replaceCommands(error.hint),
+    message: toSentence(replaceCommands(replaceSteps(error.message, error.steps))),
+    hint: getDashboardHint(error.code) ?? replaceCommands(replaceSteps(error.hint, error.steps)),
+    ...stepsOf(error),
     requestId: String(requestId),
     ...((error.data.reason === NAME_TAKEN || error.code === 'USER_NAME_TAKEN') && { isNameTaken: true }),
   };

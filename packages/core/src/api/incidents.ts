@@ -1,6 +1,8 @@
 /** API schemas for incidents (`/v1/incidents`). An incident is one cause with all its effects. */
+
 import * as z from 'zod';
 import { HealthCheckSchema } from '../health/health-check';
+import { StepsSchema } from '../steps/step-schema';
 
 export const CauseSchema = z.object({
   kind: z.enum(['host', 'link', 'disk', 'pool', 'destination', 'vm', 'cluster']),
@@ -28,6 +30,7 @@ export const NextStepSchema = z.object({
   ]),
   /** The host, OSD number, pool, VM or health check code that the action applies to, or null if it needs none. */
   target: z.string().nullable(),
+  steps: StepsSchema,
 });
 export type NextStep = z.infer<typeof NextStepSchema>;
 

@@ -1,7 +1,8 @@
 import * as z from 'zod';
+import { StepsSchema } from '../steps/step-schema';
 
 /** A problem that did not prevent a request. `code` is stable, and `message` says what to do. */
-const WarningSchema = z.object({ code: z.string(), message: z.string() });
+const WarningSchema = z.object({ code: z.string(), message: z.string(), steps: StepsSchema });
 export type Warning = z.infer<typeof WarningSchema>;
 export const WarningsSchema = z
   .array(WarningSchema)

@@ -1,10 +1,14 @@
+import { listSteps, type Wording, withSteps } from '../steps/advice';
+import type { Step } from '../steps/step-schema';
 import { type ErrorCode, getErrorDefinition } from './codes';
 
 export type AppErrorOptions = {
   /** What failed. The message does not repeat the message of `cause`. */
-  readonly message: string;
+  readonly message: Wording;
   /** How to fix the problem. Overrides the default remedy of the error code. */
-  readonly hint?: string;
+  readonly hint?: Wording;
+  /** The steps of a `message` or `hint` that was copied from another error or a record. */
+  readonly steps?: readonly Step[];
   readonly cause?: unknown;
   /** Machine-readable details. Must not contain secrets. */
   readonly data?: Readonly<Record<string, unknown>>;
@@ -17,13 +21,20 @@ export const NAME_TAKEN = 'name-taken';
 export class AppError extends Error {
   readonly code: ErrorCode;
   readonly hint: string;
+  /** The next steps that `message` and `hint` quote. */
+  readonly steps: readonly Step[];
   readonly data: Readonly<Record<string, unknown>>;
 
   constructor(code: ErrorCode, options: AppErrorOptions) {
-    super(options.message, options.cause === undefined ? undefined : { cause: options.cause });
+    super(String(options.message), options.cause === undefined ? undefined : { cause: options.cause });
     this.name = 'AppError';
     this.code = code;
-    this.hint = options.hint ?? getErrorDefinition(code).remedy;
+    const { remedy } = getErrorDefinition(code);
+    this.hint = String(options.hint ?? remedy);
+    // The texts often repeat those of the cause.
+    const cause = options.cause instanceof AppError ? options.cause : null;
+    const steps = listSteps(remedy, cause, options, options.message, options.hint);
+    this.steps = withSteps(`${this.message} ${this.hint}`, steps).steps;
     this.data = options.data ?? {};
   }
 }

@@ -1,5 +1,7 @@
 /** The type of an entry in the error table (`codes.ts`). */
 
+import type { Wording } from '../steps/advice';
+
 /** The subset of tRPC v11 error codes that Quorate uses. */
 export type TrpcCode =
   | 'BAD_REQUEST'
@@ -23,5 +25,5 @@ export type ErrorDefinition = {
   readonly http: number;
   readonly trpc: TrpcCode;
   readonly exit: number;
-  readonly remedy: string;
+  readonly remedy: Wording;
 };

@@ -1,4 +1,6 @@
 import * as z from 'zod';
+import { stepsOf } from '../steps/advice';
+import { StepsSchema } from '../steps/step-schema';
 import type { AppError } from './app-error';
 import { getErrorDefinition } from './codes';
 
@@ -10,6 +12,7 @@ export const ProblemSchema = z.object({
   code: z.string(),
   detail: z.string(),
   hint: z.string(),
+  steps: StepsSchema,
   requestId: z.string(),
   data: z.record(z.string(), z.unknown()),
 });
@@ -23,6 +26,7 @@ export const toProblem = (error: AppError, requestId: string): Problem => ({
   code: error.code,
   detail: error.message,
   hint: error.hint,
+  ...stepsOf(error),
   requestId,
   data: { ...error.data },
 });

@@ -3,6 +3,7 @@
  * dashboard import only types from this file, so that they do not bundle the messages.
  */
 
+import { stepsOf } from '../steps/advice';
 import { certificateChecks } from './checks/certificates';
 import { clusterBackupChecks } from './checks/cluster-backups';
 import { configurationChecks } from './checks/configuration';
@@ -54,7 +55,8 @@ export const buildHealthCheck = <Code extends HealthCheckCode>(
   code: Code,
   facts: HealthCheckFacts[Code] = HEALTH_CHECKS[code].example,
 ) => {
-  const { guide, button, describe } = HEALTH_CHECKS[code];
-  const { subject = null, ...messages } = describe(facts);
-  return { code, ...messages, subject, guide, ...(button && { button }) };
+  const { guide, action, describe } = HEALTH_CHECKS[code];
+  const { subject = null, severity, title, impact, evidence, remedy } = describe(facts);
+  const texts = { title, impact: String(impact), evidence: String(evidence), remedy: String(remedy) };
+  return { code, severity, ...texts, ...stepsOf(impact, evidence, remedy), subject, guide, ...(action && { action }) };
 };

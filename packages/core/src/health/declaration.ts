@@ -1,21 +1,23 @@
 // The two ways to declare a health check. "Add a health check" in CHECKLISTS.md describes the steps.
+import type { Action } from '../steps/actions';
+import type { Wording } from '../steps/advice';
 import type { HealthView } from './health-view';
 
 export type CheckMessages = {
   /** `info` is advice or planned work. Use `warning` or `critical` only for something that has gone wrong. */
   readonly severity: 'info' | 'warning' | 'critical';
   readonly title: string;
-  readonly impact: string;
-  readonly evidence: string;
-  readonly remedy: string;
+  readonly impact: Wording;
+  readonly evidence: Wording;
+  readonly remedy: Wording;
   readonly subject?: string | null;
 };
 
 export type CheckDeclaration<Facts> = {
   /** The documentation page, as a path in docs/ with an optional anchor. */
   readonly guide: string;
-  /** Leads to the page of the dashboard on which the problem can be fixed. */
-  readonly button?: { readonly label: string; readonly href: string };
+  /** Where the problem can be fixed. The dashboard shows it as a button. */
+  readonly action?: Action;
   /** Facts for the troubleshooting page and for tests. */
   readonly example: Facts;
   /** Returns the facts of each failure. It is absent if a module publishes the facts. */
@@ -28,16 +30,6 @@ export type FactsOf<Checks extends Declarations> = { [Code in keyof Checks]: Che
 export type PublishedFactsOf<Checks extends Declarations> = {
   [Code in keyof Checks as Checks[Code] extends { readonly find: unknown } ? never : Code]: Checks[Code]['example'];
 };
-
-export const BUTTONS = {
-  replicas: { label: 'View control plane', href: '/control-plane' },
-  hosts: { label: 'View hosts', href: '/hosts' },
-  vms: { label: 'View VMs', href: '/vms' },
-  networks: { label: 'View networks', href: '/networks' },
-  storage: { label: 'View storage', href: '/storage' },
-  clusterBackups: { label: 'View cluster backups', href: '/backups' },
-  vmBackups: { label: 'View VM backups', href: '/backups' },
-} as const;
 
 /** Declares a check that finds its failures in the view. Each failure is reported separately. */
 export const defineCheck = <Facts>(check: CheckDeclaration<Facts> & Required<Pick<CheckDeclaration<Facts>, 'find'>>) =>

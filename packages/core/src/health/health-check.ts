@@ -1,6 +1,7 @@
 // The schema of a failing health check, as the API reports it. The files in `checks/` declare the checks.
 
 import * as z from 'zod';
+import { StepsSchema } from '../steps/step-schema';
 import type { HealthCheckCode } from './catalog';
 
 /** Accepts any code, because a stored record or a replica of another version can name a check that this one lacks. */
@@ -22,7 +23,8 @@ export const HealthCheckSchema = z.object({
   subject: z.string().nullable(),
   /** The documentation page, as a path below /docs. */
   guide: z.string().optional(),
-  /** Leads to the page of the dashboard on which the problem can be fixed. */
-  button: z.object({ label: z.string(), href: z.string() }).optional(),
+  steps: StepsSchema,
+  /** Where the problem can be fixed, as the name of an action that needs no target. */
+  action: z.string().optional(),
 });
 export type HealthCheck = z.infer<typeof HealthCheckSchema>;

@@ -2,6 +2,7 @@
  * Turns each failing health check into a possible cause, and says which other checks and which VMs a cause explains.
  * `diagnose.ts` groups them.
  */
+
 import type { Cause, NextStep } from '../api/incidents';
 import type { HealthCheckCode, PublishedFacts } from '../health/catalog';
 import { describeNetworkFault } from '../health/checks/networks';
@@ -9,6 +10,7 @@ import { formatList } from '../health/format-list';
 import type { HealthCheck } from '../health/health-check';
 import type { NodeHealth } from '../health/health-view';
 import type { NetworkFault } from '../nodes/network-faults';
+import { stepsOf, withSteps } from '../steps/advice';
 import type { Scope } from './record';
 
 /** A VM that should run and does not. `host` is where it failed, even if it is already starting on another host. */
@@ -276,17 +278,18 @@ export const toCandidate = (check: HealthCheck, details?: Details): Candidate =>
     key: `check/${code}/${subject ?? ''}`,
   };
   const rank = RANKED_CODES.indexOf(code);
+  const next: NextStep = nextStep ?? {
+    text: remedy,
+    ...(code.startsWith('VM_BACKUP')
+      ? { action: 'show-vm-backups', target: null }
+      : { action: 'show-help', target: code }),
+  };
   return {
     scope: { key: key ?? `${cause.kind}/${cause.name}`, areas: [...areas], hosts: [...hosts], pools: [...pools] },
     cause,
     check,
     title,
-    nextStep: nextStep ?? {
-      text: remedy,
-      ...(code.startsWith('VM_BACKUP')
-        ? { action: 'show-vm-backups', target: null }
-        : { action: 'show-help', target: code }),
-    },
+    nextStep: { ...next, ...stepsOf(withSteps(next.text, check.steps)) },
     rank: rank < 0 ? RANKED_CODES.length : rank,
   };
 };

@@ -2,12 +2,17 @@
  * Describes why an attempt failed. Workers convert a thrown value with `describeThrown`, and the queue passes every
  * failure through `toStoredFailure`, whichever program reported it.
  */
+
+import { isAppError } from '../errors/app-error';
+import { stepsOf } from '../steps/advice';
+import type { Step } from '../steps/step-schema';
 import { redactCredentials } from '../text/redact-text';
 
 export type JobFailure = {
   readonly code: string;
   readonly message: string;
   readonly hint?: string | undefined;
+  readonly steps?: Step[] | undefined;
   /** One entry for each underlying error, outermost first. It includes the members of an `AggregateError`. */
   readonly causes?: string[] | undefined;
   /** The stack traces of the error and of its causes. */
@@ -15,7 +20,7 @@ export type JobFailure = {
 };
 
 /** The size limit of each text, in bytes of JSON. */
-const MAX_BYTES = { code: 64, message: 2_000, hint: 1_000, cause: 300, stack: 4_000 } as const;
+const MAX_BYTES = { code: 64, message: 2_000, hint: 1_000, cause: 300, stack: 4_000, steps: 400 } as const;
 const MAX_CAUSES = 8;
 /** The maximum size of a stored failure as JSON, including the field names. */
 export const MAX_FAILURE_BYTES = 10_000;
@@ -44,6 +49,7 @@ export const describeThrown = (thrown: unknown): JobFailure => {
     code: readText(thrown, 'code') ?? 'FAILED',
     message: getMessage(thrown) || fallback,
     hint: readText(thrown, 'hint'),
+    steps: readSteps(thrown),
     causes: causes.map(summarize),
     stack: traces.join('\n'),
   };
@@ -59,17 +65,25 @@ export const toStoredFailure = (failure: JobFailure): JobFailure =>
   // The first truncation bounds the work of the patterns.
   truncateFailure(mapFailureTexts(truncateFailure(failure), redactCredentials));
 
-/** Changes each text of a failure. Empty optional fields are omitted. */
+/** Changes each text of a failure. Empty optional fields are omitted, and so is a step whose command would change. */
 export const mapFailureTexts = (
-  { code, message, hint, causes = [], stack }: JobFailure,
+  { code, message, hint, steps = [], causes = [], stack }: JobFailure,
   change: (text: string, maxBytes: number) => string,
 ): JobFailure => ({
   code: change(code, MAX_BYTES.code),
   message: change(message, MAX_BYTES.message),
   ...(hint ? { hint: change(hint, MAX_BYTES.hint) } : {}),
+  ...stepsOf({ steps: limitSteps(steps.filter(({ command }) => change(command, MAX_BYTES.steps) === command)) }),
   ...(causes.length > 0 ? { causes: causes.slice(0, MAX_CAUSES).map((text) => change(text, MAX_BYTES.cause)) } : {}),
   ...(stack ? { stack: change(stack, MAX_BYTES.stack) } : {}),
 });
+
+/** Keeps the first steps that fit. The others remain commands in the text. */
+const limitSteps = (steps: readonly Step[]): Step[] =>
+  steps.filter((_, index) => {
+    const json = JSON.stringify(steps.slice(0, index + 1));
+    return [...json].reduce((bytes, character) => bytes + getJsonBytes(character), 0) <= MAX_BYTES.steps;
+  });
 
 const truncateFailure = (failure: JobFailure): JobFailure => mapFailureTexts(failure, truncate);
 
@@ -98,6 +112,14 @@ const read = (value: unknown, field: string): unknown => {
     return (value as Record<string, unknown> | null | undefined)?.[field];
   } catch {
     return undefined;
+  }
+};
+
+const readSteps = (thrown: unknown): Step[] => {
+  try {
+    return isAppError(thrown) ? [...thrown.steps] : [];
+  } catch {
+    return [];
   }
 };
 

@@ -4,7 +4,9 @@
  * Jobs that are enqueued together share one record, called a page, in which each job has a numbered slot. Other jobs
  * have a `JobRecord` of their own. The record of a finished job additionally holds its outcome.
  */
+
 import * as z from 'zod';
+import { StepsSchema } from '../steps/step-schema';
 import { JsonSchema } from '../text/json-value';
 import { copyUnknownFields } from '../versions/unknown-fields';
 import { MAX_JOBS_PER_PAGE, SlotsSchema } from './slots';
@@ -13,6 +15,7 @@ const ErrorSchema = z.object({
   code: z.string(),
   message: z.string(),
   hint: z.string().optional(),
+  steps: StepsSchema,
   causes: z.array(z.string()).optional(),
   stack: z.string().optional(),
 });

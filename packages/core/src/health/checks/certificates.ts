@@ -101,7 +101,7 @@ export const certificateChecks = {
     readonly isExpiring: boolean;
   }>({
     guide: 'guides/tls-certificates#troubleshoot-acme',
-    button: { label: 'View certificates', href: '/certificates' },
+    action: 'show-certificates',
     example: {
       name: 'quorate-1',
       problems: [

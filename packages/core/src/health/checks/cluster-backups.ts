@@ -7,7 +7,7 @@ import type { KitProblem } from '../../cluster-restore/recovery/kit';
 import { formatDuration } from '../../text/duration';
 import { formatTime } from '../../text/format';
 import { findSoleBackupHolder, findStaleBackup } from '../backup-health';
-import { BUTTONS, defineCheck } from '../declaration';
+import { defineCheck } from '../declaration';
 import { describeFirst, formatList } from '../format-list';
 import { formatTimeAgo } from '../format-time';
 import type { HealthView } from '../health-view';
@@ -80,7 +80,7 @@ export const clusterBackupChecks = {
   }),
   BACKUP_FAILING: defineCheck<FailureFacts>({
     guide: 'guides/cluster-backups#troubleshooting',
-    button: BUTTONS.clusterBackups,
+    action: 'show-cluster-backups',
     example: { name: 'quorate-1', message: 'm', failuresInRow: 1, agoMs: 1 },
     find: ({ backups, nowMs }) => backups.failing.map((failure) => withAge(failure, nowMs)),
     describe: ({ name, hint, ...failure }) => ({
@@ -96,7 +96,7 @@ export const clusterBackupChecks = {
   /** `age` is null if the backups would be recent enough. `gone` names the removed replicas that have newer ones. */
   BACKUP_STALE: defineCheck<{ readonly age: ReturnType<typeof findStaleBackup>; readonly gone: readonly string[] }>({
     guide: 'guides/cluster-backups#troubleshooting',
-    button: BUTTONS.clusterBackups,
+    action: 'show-cluster-backups',
     example: { age: { ageMs: null, targetAgeMs: 43_200_000 }, gone: [] },
     find: ({ backups, nowMs }) => {
       const age = findStaleBackup(backups, nowMs);
@@ -117,7 +117,7 @@ export const clusterBackupChecks = {
   /** `name` is the only replica that has the newest backup. `isAlone` is true if the cluster has no other replica. */
   BACKUP_ON_ONE_DISK: defineCheck<{ readonly name: string; readonly isAlone: boolean }>({
     guide: 'guides/cluster-backups#troubleshooting',
-    button: { label: 'Edit backup policy', href: '/backups?policy=edit' },
+    action: 'edit-cluster-backup-policy',
     example: { name: 'quorate-1', isAlone: true },
     find: ({ backups, members, nowMs }) => {
       const name = findSoleBackupHolder(backups, nowMs);
@@ -137,7 +137,7 @@ export const clusterBackupChecks = {
   /** `kept` is the retention from before the restore, and `desired` is the retention in the restored data. */
   BACKUP_RETENTION_SUSPENDED: defineCheck<{ readonly kept: Retention; readonly desired: Retention }>({
     guide: 'guides/cluster-backups#retention-after-a-restore',
-    button: { label: 'Review retention', href: '/backups' },
+    action: 'show-cluster-backup-policy',
     example: {
       kept: { newest: 60, hourly: 0, daily: 0, weekly: 0, monthly: 0 },
       desired: { newest: 7, hourly: 0, daily: 0, weekly: 0, monthly: 0 },
@@ -155,7 +155,7 @@ export const clusterBackupChecks = {
   /** `isOffSiteLost` is true if no kit can restore the backups in the object store or in a shared pool. */
   RECOVERY_KIT_MISSING: defineCheck<{ readonly problem: KitProblem; readonly isOffSiteLost: boolean }>({
     guide: 'guides/off-site-backups#create-a-recovery-kit',
-    button: { label: 'Create recovery kit', href: '/recovery?kit=new' },
+    action: 'create-recovery-kit',
     example: { problem: 'never', isOffSiteLost: true },
     find: ({ backups: { kit, targetAgeMs, hasBucket = false, hasSharedRepository = false } }) => {
       const isOffSite = hasBucket || hasSharedRepository;
@@ -187,7 +187,7 @@ export const clusterBackupChecks = {
     readonly hint?: string | undefined;
   }>({
     guide: 'guides/off-site-backups#upload-backups-to-an-object-store',
-    button: BUTTONS.clusterBackups,
+    action: 'show-cluster-backups',
     example: { name: 'quorate-1', place: 's3:backups', reason: 'the bucket does not exist' },
     find: ({ backups: { following, continuous }, nowMs }) => {
       const uploads = following
@@ -217,14 +217,14 @@ export const clusterBackupChecks = {
   }),
   BACKUP_BUCKET_LIFECYCLE: defineCheck<{ readonly problem: LifecycleProblem }>({
     guide: 'guides/backup-protection#lifecycle-rule',
-    button: BUTTONS.clusterBackups,
+    action: 'show-cluster-backups',
     example: { problem: 'keeps-versions' },
     find: ({ backups: { lifecycleProblems = [] } }) => lifecycleProblems.slice(0, 1).map((problem) => ({ problem })),
     describe: ({ problem }) => LIFECYCLE_PROBLEMS[problem],
   }),
   BACKUP_LOCK_FAILING: defineCheck<LockFacts>({
     guide: 'guides/backup-protection#monitor-the-locks',
-    button: BUTTONS.clusterBackups,
+    action: 'show-cluster-backups',
     example: {
       missing: [{ replica: 'quorate-1', reason: 'not-enabled' }],
       reduced: [],

@@ -2,7 +2,7 @@
 
 import { isUp } from '../../cluster/member';
 import { formatTime, pluralize } from '../../text/format';
-import { BUTTONS, defineCheck, definePublishedCheck } from '../declaration';
+import { defineCheck, definePublishedCheck } from '../declaration';
 import { describeFirst, formatList } from '../format-list';
 import type { HealthView, SilentHostFacts } from '../health-view';
 
@@ -23,7 +23,7 @@ const MAX_VMS_IN_EVIDENCE = 20;
 export const hostChecks = {
   HOST_DOWN: defineCheck<SilentHostFacts>({
     guide: 'guides/replace-a-host#replace-a-dead-host',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: { name: 'host-4', since: '2026-06-06T03:15:00.000Z', vms: [{ name: 'db', ha: false }] },
     find: (view) => [...findSilentNodes(view).filter(({ isHostDown }) => isHostDown), ...findSilentReplicas(view)],
     describe: (host) => {
@@ -41,7 +41,7 @@ export const hostChecks = {
   }),
   NODE_NOT_READY: defineCheck<SilentHostFacts>({
     guide: 'guides/add-hosts#troubleshooting',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: { name: 'host-4', since: '2026-06-06T03:15:00.000Z', vms: [] },
     find: (view) => findSilentNodes(view).filter(({ isHostDown }) => !isHostDown),
     describe: (host) => ({
@@ -55,7 +55,7 @@ export const hostChecks = {
   }),
   HOST_OPERATION_FAILED: definePublishedCheck<Readonly<Record<'host' | 'step' | 'reason', string>>>({
     guide: 'guides/hosts#if-an-operation-fails',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ host: 'host-4', step: 'installing updates', reason: 'apt failed to install the updates' }],
     describe: (hosts) => ({
       severity: 'warning',
@@ -68,7 +68,7 @@ export const hostChecks = {
   }),
   HOST_MIRROR_DEGRADED: definePublishedCheck<DegradedMirror>({
     guide: 'guides/host-disks#replace-a-disk-of-a-mirror',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ host: 'host-4', pool: 'fast', state: 'degraded', isReplaceable: true }],
     describe: (mirrors) => ({
       severity: mirrors.every(({ state }) => state === 'rebuilding') ? 'warning' : 'critical',
@@ -87,7 +87,7 @@ export const hostChecks = {
     readonly reason: string;
   }>({
     guide: 'guides/passthrough#if-a-device-is-missing',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ host: 'host-4', device: 'gpu', reason: 'there is no PCI device at 0000:01:00 (10de:2204)' }],
     describe: (devices) => ({
       severity: 'warning',
@@ -104,7 +104,7 @@ export const hostChecks = {
     readonly reasons: readonly string[];
   }>({
     guide: 'guides/host-disks#health-checks-and-metrics',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ host: 'host-4', disk: 'S4EW', isFailing: true, reasons: ['the overall SMART assessment failed'] }],
     describe: (disks) => ({
       severity: disks.some(({ isFailing }) => isFailing) ? 'critical' : 'warning',
@@ -129,7 +129,7 @@ export const hostChecks = {
   ),
   HOST_CLUSTER_SHUTDOWN: definePublishedCheck<{ readonly requestedBy: string; readonly isEmergency: boolean }>({
     guide: 'guides/cluster-shutdown#shut-down-the-cluster',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ requestedBy: 'ada', isEmergency: false }],
     describe: (shutdowns) => ({
       severity: 'critical',
@@ -145,7 +145,7 @@ export const hostChecks = {
   }),
   HOST_REPLACEMENT_UNFINISHED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
     guide: 'guides/replace-a-host#continue-or-cancel',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ host: 'host-4', reason: 'waiting for the new host to join' }],
     describe: (hosts) => ({
       severity: 'warning',
@@ -157,7 +157,7 @@ export const hostChecks = {
   }),
   HOST_SERVICE_FAILED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
     guide: 'guides/hosts#the-host-service',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ host: 'host-4', reason: 'the host service does not respond' }],
     describe: (hosts) => ({
       severity: 'warning',
@@ -170,7 +170,7 @@ export const hostChecks = {
   }),
   HOST_BMC_FAILED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
     guide: 'guides/hosts#power-control',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ host: 'host-4', reason: 'the BMC at 10.0.9.14 did not respond, or rejected the login' }],
     describe: (hosts) => ({
       severity: 'warning',
@@ -182,7 +182,7 @@ export const hostChecks = {
   }),
   HOST_NETWORK_DEGRADED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
     guide: 'guides/host-networking#health-check',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ host: 'host-4', reason: 'eno2, a port of bond0, has no link' }],
     describe: (hosts) => ({
       severity: 'warning',

@@ -31,7 +31,7 @@ const STALL_REMEDIES = {
 export const jobChecks = {
   JOBS_WITHOUT_WORKER: defineCheck<BoundWork>({
     guide: 'guides/jobs#troubleshooting',
-    button: { label: 'View jobs', href: '/jobs?stranded=1' },
+    action: 'list-stranded-jobs',
     example: { replica: 'quorate-1', schedules: ['nightly'], waitingJobs: 0 },
     find: ({ boundWork, members }) =>
       boundWork.filter(({ kind, replica }) => kind !== undefined || !members.some(({ name }) => name === replica)),
@@ -64,7 +64,7 @@ export const jobChecks = {
     | { readonly queue: string; readonly quarantined: number }
   >({
     guide: 'guides/jobs#failed-jobs',
-    button: { label: 'View jobs', href: '/jobs' },
+    action: 'list-jobs',
     example: [{ kind: 'http.request', schedule: 'nightly', jobId: '01jobofnightly', reason: 'TIMEOUT' }],
     describe: (failures) => ({
       severity: 'warning',
@@ -87,7 +87,7 @@ export const jobChecks = {
   /** Ready jobs that wait for a paused queue, or for running jobs of which none has ended recently. */
   JOBS_STALLED: definePublishedCheck<StalledJobs>({
     guide: 'guides/jobs#troubleshooting',
-    button: { label: 'View queues', href: '/jobs?tab=queues' },
+    action: 'list-queues',
     example: [
       {
         queue: 'mail',
@@ -115,7 +115,7 @@ export const jobChecks = {
   }),
   JOB_BUDGET_HIGH: defineCheck<NonNullable<HealthView['jobBacklog'] | HealthView['keyShare']>>({
     guide: 'guides/jobs#backpressure',
-    button: { label: 'View queues', href: '/jobs?tab=queues' },
+    action: 'list-queues',
     example: { bytes: 650 * 2 ** 20, limitBytes: 716 * 2 ** 20, largestQueue: 'mail' },
     find: ({ jobBacklog, keyShare }) => [jobBacklog, keyShare].flatMap((budget) => budget ?? []),
     describe: ({ bytes, limitBytes, ...budget }) => {

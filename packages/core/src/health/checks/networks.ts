@@ -2,7 +2,7 @@
 
 import type { NetworkFault } from '../../nodes/network-faults';
 import { pluralize } from '../../text/format';
-import { BUTTONS, definePublishedCheck, type PublishedFactsOf } from '../declaration';
+import { definePublishedCheck, type PublishedFactsOf } from '../declaration';
 import { describeFirst, formatList, shorten } from '../format-list';
 
 /** The nodes whose probes of `node` fail. `endpoint` is the WireGuard socket of `node`. */
@@ -37,7 +37,7 @@ export const networkChecks = {
   }),
   NETWORK_PEER_UNREACHABLE: definePublishedCheck<FailedPath>({
     guide: 'guides/vm-networking#health-checks',
-    button: BUTTONS.networks,
+    action: 'list-networks',
     example: [{ node: 'host-4', endpoint: '192.0.2.4:61820', from: ['host-5'], result: 'unreachable' }],
     describe: (paths) => ({
       severity: 'warning',
@@ -54,7 +54,7 @@ export const networkChecks = {
   }),
   NETWORK_OUTBOUND_BLOCKED: definePublishedCheck<{ readonly node: string; readonly reason: string }>({
     guide: 'guides/vm-networking#host-firewalls-and-docker',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ node: 'host-4', reason: 'Docker (chain FORWARD)' }],
     describe: (nodes) => ({
       severity: 'warning',
@@ -68,7 +68,7 @@ export const networkChecks = {
   }),
   NETWORK_SERVICE_FAILED: definePublishedCheck<NodeProblem & { readonly network?: string }>({
     guide: 'guides/vm-networking#health-checks',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ node: 'host-4', reason: 'the network service does not respond' }],
     describe: (nodes) => ({
       severity: 'warning',
@@ -86,7 +86,7 @@ export const networkChecks = {
     readonly missing: readonly string[];
   }>({
     guide: 'guides/vm-networking#health-checks',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ node: 'host-4', mode: 'user', missing: ['dnsmasq'] }],
     describe: (nodes) => ({
       severity: 'info',
@@ -107,7 +107,7 @@ export const networkChecks = {
     | { readonly vm: string; readonly node: string; readonly networks: readonly string[] }
   >({
     guide: 'guides/vm-networking#health-checks',
-    button: BUTTONS.networks,
+    action: 'list-networks',
     example: [{ network: 'default', cidr: '10.92.0.0/16', node: 'host-4', route: '10.92.7.0/24' }],
     describe: (conflicts) => ({
       severity: 'info',
@@ -125,7 +125,7 @@ export const networkChecks = {
   }),
   VM_NETWORK_RESTART_NEEDED: definePublishedCheck<{ readonly vm: string; readonly node: string }>({
     guide: 'guides/vm-networking#health-checks',
-    button: BUTTONS.networks,
+    action: 'list-networks',
     example: [{ vm: 'web', node: 'host-4' }],
     describe: (vms) => ({
       severity: 'info',
@@ -154,7 +154,7 @@ export const networkChecks = {
   }),
   NETWORK_LINK_FAILED: definePublishedCheck<NetworkFault>({
     guide: 'guides/alerts#causes',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ networks: ['storage'], fault: 'down', hosts: ['host-4', 'host-5'] }],
     describe: (faults) => ({
       severity: 'warning',

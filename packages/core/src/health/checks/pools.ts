@@ -2,7 +2,7 @@
 
 import { NFS_MOUNT_OPTIONS } from '../../nodes/pool-file-system';
 import { formatBytes, pluralize } from '../../text/format';
-import { BUTTONS, definePublishedCheck } from '../declaration';
+import { definePublishedCheck } from '../declaration';
 import { describeFirst, shorten } from '../format-list';
 
 /** One directory of a storage pool. `node` is null for a directory that several nodes share. */
@@ -11,7 +11,7 @@ type PoolDirectory = { readonly pool: string; readonly node: string | null };
 export const poolChecks = {
   POOL_MOUNT_UNSAFE: definePublishedCheck<{ readonly pool: string; readonly node: string; readonly reason: string }>({
     guide: 'guides/nfs-and-ceph#high-availability-on-nfs',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [
       { pool: 'nas', node: 'host-4', reason: "NFS 3 may accept a failed host's delayed writes after a failover" },
     ],
@@ -33,7 +33,7 @@ export const poolChecks = {
     }
   >({
     guide: 'guides/storage-pools#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ pool: 'nas', node: null, freeBytes: 2 ** 35, totalBytes: 2 ** 40, isFull: false }],
     describe: (directories) => ({
       severity: directories.some(({ isFull }) => isFull) ? 'critical' : 'warning',
@@ -56,7 +56,7 @@ export const poolChecks = {
     readonly storesFiles?: boolean;
   }>({
     guide: 'guides/storage-pools#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ pool: 'nas', node: 'host-4', reason: 'its file system may not be mounted' }],
     describe: (directories) => ({
       severity: 'critical',

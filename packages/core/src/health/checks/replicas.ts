@@ -3,7 +3,7 @@
 import { isUp, type Maintenance } from '../../cluster/member';
 import type { RejoinReason } from '../../join/rejoin';
 import { formatTime } from '../../text/format';
-import { BUTTONS, type CheckMessages, defineCheck } from '../declaration';
+import { type CheckMessages, defineCheck } from '../declaration';
 import { formatList } from '../format-list';
 import { formatTimeAgo } from '../format-time';
 import { type HealthView, memberLabel, selfName } from '../health-view';
@@ -100,7 +100,7 @@ export const replicaChecks = {
   /** `learnerId` is null if the join was rolled back. */
   JOIN_INCOMPLETE: defineCheck<{ readonly name: string; readonly reason: string; readonly learnerId: string | null }>({
     guide: 'troubleshooting/failed-join#stalled-or-dangling-learner',
-    button: BUTTONS.replicas,
+    action: 'show-control-plane',
     example: { name: 'quorate-1', reason: 'no contact for 20 s', learnerId: '8e9e05c52164694d' },
     find: ({ members, undoneJoins, nowMs }) => {
       const learners = members
@@ -172,7 +172,7 @@ export const replicaChecks = {
   }),
   REJOIN_WAITING: defineCheck<{ readonly name: string; readonly reason: RejoinReason; readonly agoMs: number }>({
     guide: 'troubleshooting/lost-quorum#approve-a-rejoin-request',
-    button: { label: 'Review request', href: '/control-plane' },
+    action: 'list-rejoin-requests',
     example: { name: 'quorate-1', reason: 'corrupt', agoMs: 0 },
     find: ({ rejoins, nowMs }) =>
       rejoins.map((rejoin) => ({ ...rejoin, agoMs: Math.max(0, nowMs - rejoin.requestedAtMs) })),

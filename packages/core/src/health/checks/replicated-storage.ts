@@ -1,7 +1,7 @@
 // The health checks about replicated storage. `storage/status.ts` derives their facts from Ceph's state.
 
 import { formatBytes, pluralize } from '../../text/format';
-import { BUTTONS, definePublishedCheck, type PublishedFactsOf } from '../declaration';
+import { definePublishedCheck, type PublishedFactsOf } from '../declaration';
 import { formatList } from '../format-list';
 import { describeReplacement } from './hosts';
 
@@ -48,7 +48,7 @@ export const replicatedStorageChecks = {
   /** `monitors` means that Ceph does not respond at all, and `manager` that only the state of the data is unknown. */
   STORAGE_NOT_RESPONDING: definePublishedCheck<{ readonly missing: 'monitors' | 'manager' }>({
     guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ missing: 'monitors' }],
     describe: ([first]) =>
       first?.missing === 'manager'
@@ -72,7 +72,7 @@ export const replicatedStorageChecks = {
   /** `hosts` have disks that are down. */
   STORAGE_DATA_UNAVAILABLE: definePublishedCheck<{ readonly hosts: readonly string[] }>({
     guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ hosts: ['host-4', 'host-5'] }],
     describe: ([first]) => ({
       severity: 'critical',
@@ -86,7 +86,7 @@ export const replicatedStorageChecks = {
   /** `isPlanned` means that all these hosts are in maintenance. `canHeal` means that three hosts have working disks. */
   STORAGE_DEGRADED: definePublishedCheck<DegradedData>({
     guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ hosts: ['host-4'], isPlanned: false, canHeal: false }],
     describe: ([first = { hosts: [], isPlanned: false, canHeal: true }]) => ({
       severity: first.isPlanned ? 'info' : 'warning',
@@ -102,7 +102,7 @@ export const replicatedStorageChecks = {
     readonly inQuorum: number;
   }>({
     guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ down: ['host-4'], offline: ['host-4'], inQuorum: 2 }],
     describe: ([first = { down: [], offline: [], inQuorum: 0 }]) => ({
       severity: 'warning',
@@ -114,7 +114,7 @@ export const replicatedStorageChecks = {
   }),
   STORAGE_DISK_DOWN: definePublishedCheck<DownDisk>({
     guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ host: 'host-4', isOnline: true, osd: 2, disk: 'S4EWNX0R' }],
     describe: (disks) => ({
       severity: 'warning',
@@ -137,7 +137,7 @@ export const replicatedStorageChecks = {
     readonly isReserveReleased?: boolean;
   }>({
     guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ usedBytes: 780 * 2 ** 30, safeBytes: 850 * 2 ** 30, fullestPercent: 78, isUrgent: false }],
     describe: ([first = { usedBytes: null, safeBytes: 0, fullestPercent: 0, isUrgent: false }]) => ({
       severity: first.isUrgent ? 'critical' : 'warning',
@@ -154,7 +154,7 @@ export const replicatedStorageChecks = {
   }),
   STORAGE_FULL: definePublishedCheck<{ readonly isReserveReleased: boolean }>({
     guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ isReserveReleased: false }],
     describe: ([first]) => ({
       severity: 'critical',
@@ -168,7 +168,7 @@ export const replicatedStorageChecks = {
   }),
   STORAGE_DETACHED: definePublishedCheck<{ readonly hosts: readonly string[] }>({
     guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ hosts: ['n1', 'n2', 'n3'] }],
     describe: ([first]) => ({
       severity: 'warning',
@@ -180,7 +180,7 @@ export const replicatedStorageChecks = {
   }),
   STORAGE_LOST: definePublishedCheck<{ readonly pool: string }>({
     guide: 'guides/replicated-storage#if-all-hosts-have-lost-ceph',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ pool: 'replicated' }],
     describe: ([first]) => ({
       severity: 'critical',
@@ -193,7 +193,7 @@ export const replicatedStorageChecks = {
   }),
   STORAGE_RELEASE_UNSUPPORTED: definePublishedCheck<{ readonly version: string; readonly notice: string }>({
     guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ version: '18.2.7', notice: 'The Ceph project no longer supports Ceph 18.' }],
     describe: ([first]) => ({
       severity: 'info',
@@ -207,7 +207,7 @@ export const replicatedStorageChecks = {
   /** Only the keys of the daemons can be rotated, so those of the clients are advice. */
   STORAGE_KEYS_INSECURE: definePublishedCheck<{ readonly owners: 'daemons' | 'clients' }>({
     guide: 'guides/replicated-storage#security',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ owners: 'daemons' }],
     describe: ([first]) => ({
       severity: first?.owners === 'daemons' ? 'warning' : 'info',
@@ -226,7 +226,7 @@ export const replicatedStorageChecks = {
     readonly message: string;
   }>({
     guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ code: 'MON_CLOCK_SKEW', isError: false, message: 'clock skew detected on mon.host-4' }],
     describe: (checks) => ({
       severity: checks.some(({ isError }) => isError) ? 'critical' : 'warning',
@@ -238,7 +238,7 @@ export const replicatedStorageChecks = {
   }),
   STORAGE_DISK_SLOW: definePublishedCheck<StorageDisk>({
     guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ host: 'host-4', osd: 2, disk: 'S4EWNX0R' }],
     describe: ([first]) => ({
       severity: 'warning',
@@ -255,7 +255,7 @@ export const replicatedStorageChecks = {
     readonly disk: StorageDisk | null;
   }>({
     guide: 'guides/replicated-storage#health-checks',
-    button: BUTTONS.storage,
+    action: 'show-storage',
     example: [{ name: 'the link between host-4 and host-5', hosts: ['host-4', 'host-5'], disk: null }],
     describe: ([first]) => ({
       severity: 'warning',

@@ -57,7 +57,7 @@ export const restoreChecks = {
   }),
   CLUSTER_ON_HOLD: defineCheck<RestoreReview & { readonly agoMs: number }>({
     guide: 'guides/restore-a-cluster#the-hold-and-the-review',
-    button: { label: 'Review changes', href: '/backups' },
+    action: 'review-cluster-restore',
     example: {
       id: '00112233445566aa',
       newerState: 'known',

@@ -1,7 +1,7 @@
 // The health checks about VM backups and their repositories.
 
 import { formatTime } from '../../text/format';
-import { BUTTONS, definePublishedCheck } from '../declaration';
+import { definePublishedCheck } from '../declaration';
 import { countVms, describeFirst, shorten, toVmArgument } from '../format-list';
 
 export const vmBackupChecks = {
@@ -12,7 +12,7 @@ export const vmBackupChecks = {
     readonly backups: readonly { readonly id: string; readonly vm: string }[];
   }>({
     guide: 'guides/vm-backup-repositories#corrupt-backups',
-    button: BUTTONS.vmBackups,
+    action: 'show-vm-backups',
     example: [{ id: '3fa85f645717', location: 'the object store', backups: [{ id: 'k3v9x2m7q1zc', vm: 'web1' }] }],
     describe: (repositories) => {
       const count = repositories.reduce((sum, { backups }) => sum + backups.length, 0);
@@ -36,7 +36,7 @@ export const vmBackupChecks = {
     { readonly id: string; readonly location: string } | { readonly replica: string }
   >({
     guide: 'guides/vm-backup-repositories#check-a-repository',
-    button: BUTTONS.vmBackups,
+    action: 'show-vm-backups',
     example: [{ id: '3fa85f645717', location: 'the object store' }],
     describe: (entries) => ({
       severity: 'warning',
@@ -55,7 +55,7 @@ export const vmBackupChecks = {
   }),
   SITE_BACKUP_INCOMPLETE: definePublishedCheck<{ readonly kind: 'file' | 'image'; readonly name: string }>({
     guide: 'guides/disaster-recovery#files-and-images',
-    button: { label: 'View site recovery', href: '/recovery' },
+    action: 'show-site-recovery',
     example: [{ kind: 'image', name: 'golden' }],
     describe: (missing) => ({
       severity: 'warning',
@@ -69,7 +69,7 @@ export const vmBackupChecks = {
   }),
   VM_BACKUP_FAILED: definePublishedCheck<{ readonly vm: string; readonly reason: string }>({
     guide: 'guides/vm-backups#health-checks',
-    button: BUTTONS.vmBackups,
+    action: 'show-vm-backups',
     example: [{ vm: 'web1', reason: 'storage pool local is full' }],
     describe: (vms) => ({
       severity: 'warning',
@@ -88,7 +88,7 @@ export const vmBackupChecks = {
     )
   >({
     guide: 'guides/vm-backups#health-checks',
-    button: { label: 'View VM backups', href: '/backups?tab=policies' },
+    action: 'list-backup-policies',
     example: [{ vm: 'web1', schedule: 'web1-nightly', dueAtMs: Date.UTC(2026, 5, 6, 3) }],
     describe: (vms) => ({
       severity: 'warning',
@@ -106,7 +106,7 @@ export const vmBackupChecks = {
   }),
   VM_BACKUP_SAME_LOCATION: definePublishedCheck<{ readonly vm: string }>({
     guide: 'guides/vm-backups#backup-location',
-    button: { label: 'View VM backups', href: '/backups?tab=policies' },
+    action: 'list-backup-policies',
     example: [{ vm: 'web1' }],
     describe: (vms) => ({
       severity: 'warning',

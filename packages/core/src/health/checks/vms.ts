@@ -2,7 +2,7 @@
 
 import { pluralize } from '../../text/format';
 import { HA_STATE_TEXTS } from '../../text/ha-states';
-import { BUTTONS, defineCheck, definePublishedCheck } from '../declaration';
+import { defineCheck, definePublishedCheck } from '../declaration';
 import { countVms, describeFirst, shorten, toVmArgument } from '../format-list';
 
 /** The VM states that need an operator, with their descriptions. */
@@ -35,7 +35,7 @@ export const vmChecks = {
     readonly state: keyof typeof FAILED_VM_STATES;
   }>({
     guide: 'guides/virtual-machines#states',
-    button: BUTTONS.vms,
+    action: 'list-vms',
     example: [{ vm: 'web1', node: 'host-4', state: 'crashed' }],
     describe: (vms) => ({
       severity: 'warning',
@@ -52,7 +52,7 @@ export const vmChecks = {
     readonly reason: string;
   }>({
     guide: 'guides/virtual-machines#states',
-    button: BUTTONS.vms,
+    action: 'list-vms',
     example: [{ vm: 'web1', action: 'start', reason: 'bridge br0 does not exist' }],
     describe: (vms) => ({
       severity: 'warning',
@@ -64,7 +64,7 @@ export const vmChecks = {
   }),
   VM_RESTORE_STALLED: definePublishedCheck<{ readonly vm: string; readonly reason: string }>({
     guide: 'guides/vm-restore#failures-during-the-copy',
-    button: BUTTONS.vms,
+    action: 'list-vms',
     example: [{ vm: 'web1', reason: 'host n2 is not connected to this host' }],
     describe: (vms) => ({
       severity: 'critical',
@@ -81,7 +81,7 @@ export const vmChecks = {
     readonly oldHost?: string;
   }>({
     guide: 'guides/vm-high-availability#health-checks',
-    button: BUTTONS.vms,
+    action: 'list-vms',
     example: [{ vm: 'web1', reason: 'no host can run the VM' }],
     describe: (vms) => ({
       severity: 'critical',
@@ -97,7 +97,7 @@ export const vmChecks = {
   /** `vms` are the HA VMs that no other node could run if `node` failed. */
   VM_HA_CAPACITY_LOW: definePublishedCheck<{ readonly node: string; readonly vms: readonly string[] }>({
     guide: 'guides/vm-high-availability#health-checks',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ node: 'host-4', vms: ['web1', 'web2'] }],
     describe: (nodes) => ({
       severity: 'info',
@@ -115,7 +115,7 @@ export const vmChecks = {
   }),
   VM_BALANCE_SUGGESTED: definePublishedCheck<{ readonly vm: string; readonly from: string; readonly to: string }>({
     guide: 'guides/vm-migration#balance-the-cluster',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ vm: 'web1', from: 'host-1', to: 'host-4' }],
     describe: (migrations) => ({
       severity: 'info',
@@ -127,7 +127,7 @@ export const vmChecks = {
   }),
   NODE_KVM_UNAVAILABLE: definePublishedCheck<{ readonly node: string; readonly reason: string }>({
     guide: 'guides/add-hosts#kvm-and-emulation',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ node: 'host-4', reason: '/dev/kvm does not exist' }],
     describe: (nodes) => ({
       severity: 'info',
@@ -141,7 +141,7 @@ export const vmChecks = {
   }),
   NODE_WATCHDOG_FAILED: definePublishedCheck<{ readonly node: string; readonly reason: string }>({
     guide: 'guides/vm-high-availability#use-a-watchdog-device',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ node: 'host-4', reason: '/dev/watchdog0 has a timeout of less than 5 seconds' }],
     describe: (nodes) => ({
       severity: 'warning',
@@ -156,7 +156,7 @@ export const vmChecks = {
   /** One entry for each hold. `isActive` means that every node has disarmed. */
   HA_SUSPENDED: definePublishedCheck<{ readonly reason: string; readonly by: string; readonly isActive: boolean }>({
     guide: 'guides/vm-high-availability#suspend-ha-for-planned-work',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ reason: 'replacing the core switch', by: 'ada', isActive: true }],
     describe: (holds) => ({
       severity: 'warning',
@@ -174,7 +174,7 @@ export const vmChecks = {
     readonly blocksAllVms: boolean;
   }>({
     guide: 'guides/vm-high-availability#confirm-that-a-host-is-off',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ node: 'host-4', isAlive: false, blocksAllVms: false }],
     describe: (nodes) => ({
       severity: nodes.some(({ isAlive }) => !isAlive) ? 'critical' : 'warning',
@@ -189,7 +189,7 @@ export const vmChecks = {
   }),
   VM_UNMANAGED: definePublishedCheck<{ readonly node: string; readonly count: number }>({
     guide: 'guides/restore-a-cluster#unmanaged-vms',
-    button: BUTTONS.hosts,
+    action: 'list-hosts',
     example: [{ node: 'host-4', count: 2 }],
     describe: (nodes) => ({
       severity: 'warning',
@@ -204,7 +204,7 @@ export const vmChecks = {
   /** `used` and `limit` are formatted amounts, such as "64 GiB". */
   PROJECT_OVER_QUOTA: definePublishedCheck<Readonly<Record<'project' | 'quota' | 'used' | 'limit', string>>>({
     guide: 'guides/projects#quotas',
-    button: { label: 'View projects', href: '/projects' },
+    action: 'list-projects',
     example: [{ project: 'shop', quota: 'memory', used: '80 GiB', limit: '64 GiB' }],
     describe: (quotas) => ({
       severity: 'info',
@@ -220,7 +220,7 @@ export const vmChecks = {
   /** Lists only the VMs that no other check lists. */
   VM_UNAVAILABLE: definePublishedCheck<{ readonly vm: string; readonly host: string; readonly state: string }>({
     guide: 'guides/virtual-machines#states',
-    button: BUTTONS.vms,
+    action: 'list-vms',
     example: [{ vm: 'web1', host: 'host-4', state: 'stalled' }],
     describe: (vms) => ({
       severity: 'critical',
