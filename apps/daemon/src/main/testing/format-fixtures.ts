@@ -25,6 +25,8 @@ const DNS_LABEL = '[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?';
  * why the old data is still read correctly. An entry also matches the end of a longer path.
  */
 const ACCEPTED_CHANGES: readonly string[] = [
+  // The button of a stored health check was never shown. The check's action replaces it.
+  '.checks[].button: was removed',
   // A manifest that names only some rules now keeps more backups, and never fewer. Stored policies have all rules.
   ...['newest', 'daily', 'weekly'].map((rule) => `manifest/BackupPolicy.spec.retention.${rule}: the default changed`),
   // Directory scans were removed. The key is in `RETIRED_KEYS`, and nothing reads the inventories.
