@@ -6,6 +6,7 @@
  * complete.
  */
 
+import { RETIRED_FILES } from '@quorate/core/old-data/migrations';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { join } from 'node:path';
@@ -41,8 +42,6 @@ import { withExportHint } from './guest-test';
 import { measureSnapshotBytes } from './snapshot-space';
 
 const MARKER_FILE = '.quorate-pool';
-/** 0.5.0 stored such a file next to the volumes of a VM that moved to another project. */
-const MOVE_MARK_PREFIX = '.quorate-moved-';
 const INCOMPLETE_PREFIX = '.quorate-part-';
 /**
  * An incomplete volume counts as abandoned after this long without a write. The time is long because another host may
@@ -84,7 +83,7 @@ export const createDirectoryDriver = (
   const limitWrites: NonNullable<PoolDriver['limitWrites']> = (signal, work) =>
     withPool(() => limitWritesForEtcd({ ...directories, pool: pool.name, signal }, work));
   const sweep = async (): Promise<void> => {
-    await removeMoveMarks(root);
+    await removeRetiredFiles(root);
     for (const name of (await readdir(root)).filter((entry) => /^\.quorate-(part|trial|import)-/.test(entry))) {
       const maxAgeMs = name.startsWith(WORKSPACE_PREFIX) ? ABANDONED_WORKSPACE_MS : ABANDONED_MS;
       // No other host writes to the agent's own directory, so every file from before this agent's start is abandoned.
@@ -159,10 +158,9 @@ const listFiles = async (root: string): Promise<string[]> =>
     .flatMap((entry) => (entry.isDirectory() || isBackupFile(entry.name) ? [] : [entry.name]))
     .sort();
 
-/** Deletes the marks of 0.5.0, which nothing reads. */
-const removeMoveMarks = async (root: string): Promise<void> => {
+const removeRetiredFiles = async (root: string): Promise<void> => {
   for (const name of await readdir(root))
-    if (name.startsWith(MOVE_MARK_PREFIX)) await rm(join(root, name), { force: true });
+    if (name.startsWith(RETIRED_FILES.poolPrefix)) await rm(join(root, name), { force: true });
 };
 
 const removeVolume = async (root: string, name: string): Promise<void> => {

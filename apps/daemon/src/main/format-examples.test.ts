@@ -10,6 +10,7 @@ import { getRecordKind, isStoredKind } from '@quorate/core/browse/kinds';
 import { MINUTE_MS } from '@quorate/core/history/grid';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { parseJoinToken } from '@quorate/core/join/token';
+import { RETIRED_KINDS } from '@quorate/core/old-data/migrations';
 import { createMountStore } from '@quorate/host/service/disks/mounts';
 import { createNetworkFiles } from '@quorate/host/service/network/files';
 import { parseClusterKey } from '@quorate/pki/cluster-key';
@@ -46,9 +47,8 @@ describe.each(listFormats())('the examples of $name', ({ dir }) => {
   const getValue = (kind: string) => JSON.parse(getRecord(kind).value.toString());
 
   it('has only readable records of known kinds', () => {
-    expect(
-      records.filter(({ key }) => !key.startsWith(keys.root) || !isStoredKind(getRecordKind(keyToPath(key)))),
-    ).toEqual([]);
+    const kinds = records.map(({ key }) => getRecordKind(keyToPath(key)));
+    expect(kinds.filter((kind) => !isStoredKind(kind) && !RETIRED_KINDS.includes(kind))).toEqual([]);
     expect(records.flatMap((record) => validateRecord(record) ?? [])).toEqual([]);
   });
 

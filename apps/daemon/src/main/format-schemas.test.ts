@@ -3,7 +3,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { HOST_METRICS, POOL_METRICS, VM_METRICS } from '@quorate/core/api/history-metrics';
-import { filterKinds, type StoredKind } from '@quorate/core/browse/kinds';
+import { MIGRATIONS } from '@quorate/core/old-data/migrations';
+import { filterKinds, isStoredKind, type StoredKind } from '@quorate/core/browse/kinds';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { DOCUMENT_SCHEMAS } from '@quorate/core/manifests/documents';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -33,8 +34,6 @@ const MARKER_KINDS: readonly StoredKind[] = [
   'operations/last-start',
   'maintenance/defragmenting',
 ];
-/** Only 0.5.0 has written these records, and nothing reads them. */
-const RETIRED_KINDS: readonly StoredKind[] = ['alerts/incidents', 'compute/placement-key', 'restore-review/filters'];
 /** The versioned schemas that need no comment, because the schema of a resource or a record includes them. */
 const INCLUDED_SCHEMAS = [
   'credential-rules.ts SshKeysSchema',
@@ -100,8 +99,18 @@ describe('the stored schemas', () => {
   it('include every kind of record that has content', () => {
     const missing = filterKinds(() => true).filter((kind) => schemas[`etcd/${kind}`] === undefined);
     expect(missing.toSorted(), 'Put "// @stored etcd/KIND" above the schema.').toEqual(
-      [...MARKER_KINDS, ...RETIRED_KINDS].toSorted(),
+      MARKER_KINDS.toSorted(),
     );
+  });
+
+  it('have no kind or field that a migration would delete', () => {
+    const hasField = (schema: JsonSchema | undefined, path: string): boolean =>
+      path.split('.').reduce((parent, name) => parent?.properties?.[name], schema) !== undefined;
+    for (const { kind, isRetired = false, removedFields = [] } of MIGRATIONS) {
+      expect(isStoredKind(kind), kind).toBe(!isRetired);
+      expect(removedFields.filter((path) => hasField(schemas[`etcd/${kind}`], path))).toEqual([]);
+    }
+    expect(hasField(schemas['etcd/compute/projects'], 'spec.budgets.vms')).toBe(true);
   });
 
   it('include every schema with a version field', () => {

@@ -3,8 +3,7 @@
  * time, even while the daemon runs. It is therefore checked before each start of etcd, and periodically, so that an
  * incompatible version is reported while the previous version is still running.
  */
-import { rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { stat } from 'node:fs/promises';
 import { type EtcdData, type EtcdVerdict, evaluateEtcdChange } from '@quorate/core/cluster/etcd-change';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getStartupQuota } from '@quorate/core/health/database-space';
@@ -24,9 +23,6 @@ import type { RunOptions } from './run-options';
 const CHECK_INTERVAL_MS = 5_000;
 /** Another binary can appear earlier in the search path at any time. */
 const MAX_PAUSE_MS = 30_000;
-
-/** What the upgrades of 0.5.0 left in the data directory: uploaded packages, and a chosen or copied etcd. */
-const RETIRED_FILES = ['package', 'install-order.json', 'etcd-choice.json', 'etcd-saved'];
 
 type InstalledEtcdOptions = Pick<RunOptions, 'config' | 'paths' | 'searchPath'> & Partial<Pick<Host, 'readVersion'>>;
 type InstalledEtcd = {
@@ -119,11 +115,6 @@ export const watchEtcdVersions = (
     if (lastChecked.stamp !== previous.stamp) loop.wake();
   };
   runLoop({ ...loopOptions, name: 'etcd binary check', run: checkBinary });
-};
-
-/** Call this only after etcd has served. Until then, the copy in `etcd-saved` may be the only etcd that reads the data. */
-export const removeRetiredUpgradeFiles = async (dataDir: string): Promise<void> => {
-  await Promise.allSettled(RETIRED_FILES.map((name) => rm(join(dataDir, name), { recursive: true, force: true })));
 };
 
 /** Returns the quota for the next start of etcd in bytes, based on the configured quota and the database size. */

@@ -25,7 +25,8 @@ import { stopEtcdForDataSwitch } from '../modules/cluster-restore/restore/servic
 import { SAMPLE_INTERVAL_MS } from '../modules/monitoring/metrics/sampler';
 import { awaitJoinOutcome, completeStartup } from './complete-startup';
 import { recordDataVolume } from './data-volume';
-import { removeRetiredUpgradeFiles, watchEtcdVersions } from './installed-etcd';
+import { removeRetiredFiles, startRewrite } from '../platform/store/rewrite-old-data';
+import { watchEtcdVersions } from './installed-etcd';
 import { createReplicaApi, type Modules, openModules, startModules } from './modules';
 import { startReplicaBanner } from './replica-banner';
 import type { ReplicaContext } from './replica-context';
@@ -161,7 +162,8 @@ const beginServing = async (deps: ServeDeps, { certificates, cluster, monitoring
     run: (callSignal) => context.newestEvent.follow(createStatusUpdater(callSignal), callSignal),
   });
   watchEtcdVersions(context, deps.host);
-  void removeRetiredUpgradeFiles(context.paths.dataDir);
+  void removeRetiredFiles(context.paths.dataDir);
+  void startRewrite(context);
   corruption.watch(deps.fenceReplica);
   startRevocationLoops(deps);
   duties.startLeadershipLoop();

@@ -11,6 +11,7 @@
 
 import { FOREIGN_KIND, parseForeignKey } from '../api/foreign-keys';
 import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
+import { RETIRED_KINDS } from '../old-data/migrations';
 
 type KindTraits = {
   /**
@@ -109,8 +110,6 @@ const KINDS = {
   'restore-review/state': { rejection: CLUSTER_STATE_REASON, restored: 'merged' },
   'restore-review/changes': { category: 'internal', restored: 'merged' },
   'restore-review/offers': { category: 'internal', restored: 'always-deleted', secrets: ['value'] },
-  // Only 0.5.0 has written this kind.
-  'restore-review/filters': { category: 'internal', restored: 'always-deleted' },
   'restore-review/withheld': { category: 'internal', restored: 'merged' },
   'restore-review/gap': { category: 'internal', restored: 'merged' },
   'settings/cluster': {
@@ -167,7 +166,6 @@ const KINDS = {
     statusFields: ['failure'],
   },
   'alerts/mutes': { category: 'internal', restored: 'old' },
-  'alerts/incidents': { category: 'internal', restored: 'always-deleted' },
   'alerts/incident-log': { category: 'internal', restored: 'deleted' },
   events: { rejection: HISTORY_REASON, category: 'status', restored: 'continues' },
   audit: { rejection: HISTORY_REASON, restored: 'continues' },
@@ -244,8 +242,6 @@ const KINDS = {
   'compute/operations': { category: 'internal', restored: 'old' },
   'compute/deleted': { category: 'internal', restored: 'newer' },
   'compute/deleted-up-to': { category: 'internal', restored: 'newer' },
-  // Only 0.5.0 has written this kind.
-  'compute/placement-key': { category: 'internal', secrets: ['secret'], restored: 'always-deleted' },
   'compute/backup-scans': { category: 'internal', restored: 'old' },
   'compute/allocation-guard': { category: 'internal', restored: 'old' },
   'compute/status': { category: 'internal', restored: 'deleted' },
@@ -328,7 +324,8 @@ const MULTI_KIND_FAMILIES: ReadonlySet<string> = new Set(
 );
 
 /** Returns the table entry of a kind. An unknown kind, such as one from a newer version, has no other traits than `old`. */
-export const getKindTraits = (kind: string): KindTraits => TRAITS_BY_KIND.get(kind) ?? { restored: 'old' };
+export const getKindTraits = (kind: string): KindTraits => 
+  TRAITS_BY_KIND.get(kind) ?? { restored: 'old', ...(RETIRED_KINDS.includes(kind) && { category: 'internal' }) };
 /** Returns true if the kind is in the table of Quorate's own kinds. */
 export const isStoredKind = (kind: string): kind is StoredKind => kind !== FOREIGN_KIND && TRAITS_BY_KIND.has(kind);
 /** Returns the kinds whose traits satisfy the predicate, in table order. */

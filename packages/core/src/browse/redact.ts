@@ -1,4 +1,5 @@
 /** Removes credentials and other secrets from stored records before they are shown to users. */
+import { RETIRED_KINDS } from '../old-data/migrations';
 import { withRedactedPayload } from '../jobs/payload-secrets';
 import { getKindTraits, getRecordKind } from './kinds';
 
@@ -15,10 +16,13 @@ const SECRET_PATTERNS =
   /\bqs1\.[0-9a-f]{16}\.[\w-]+|\$(?:scrypt|argon2)[\w$=,+/.-]*|\bqr[tis]\w*[_.][\w.-]{8,}|-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*/g;
 
 /**
- * Returns true if the record belongs to another application. Such a record is hidden entirely unless secrets are
- * requested, because Quorate cannot know which parts are secret.
+ * Returns true if the record belongs to another application or to a retired kind. Such a record is hidden entirely
+ * unless secrets are requested, because Quorate cannot know which parts are secret.
  */
-export const isHiddenKind = (path: string): boolean => getRecordKind(path) === 'other';
+export const isHiddenKind = (path: string): boolean => {
+  const kind = getRecordKind(path);
+  return kind === 'other' || RETIRED_KINDS.includes(kind);
+};
 
 /**
  * Returns the value with its secrets replaced by {@link REDACTED}. Null values are kept, so that users can see that a

@@ -61,7 +61,7 @@ const toOverrideSchema = ({ label, unit, default: limit }: BudgetDefinition) => 
   return (unit === 'bytes' ? sizeSchema(amount) : amount).optional().describe(`Budget for ${label}. Default: ${text}.`);
 };
 
-/** Records and manifests of 0.5.0 can have these budgets, which are ignored. */
+/** The manifests of 0.5.0 can have these budgets, which are ignored. A migration removes them from records. */
 export const RETIRED_BUDGETS: readonly string[] = `images networks securityGroups loadBalancers backupPolicies vmBackups
   uploads uploadBytes deletedUploads apiTokens events finishedJobs concurrentRequests watches consoles tunnels transfers
   fileRestores writeBytesPerHour historyBytesPerDay nics portForwards allowedAddresses securityRules selectors

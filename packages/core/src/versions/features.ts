@@ -29,7 +29,7 @@ export const CRON_DIALECTS: FeatureGate = { name: 'this cron syntax', since: '0.
 /** An older replica cannot run the operation. */
 export const CEPH_KEY_ROTATION: FeatureGate = { name: "the rotation of Ceph's keys", since: '0.7.0', procedures: [] };
 
-const hasFeature = (version: string, { since }: Pick<FeatureGate, 'since'>): boolean =>
+export const hasFeature = (version: string, { since }: Pick<FeatureGate, 'since'>): boolean =>
   compareNatural(version, since) >= 0;
 
 /**

@@ -3,6 +3,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { MIGRATIONS, RETIRED_VM_FIELDS } from '@quorate/core/old-data/migrations';
 import { RETIRED_BUDGETS } from '@quorate/core/projects/budgets';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { QUORATE_VERSION } from '@quorate/core/version';
@@ -13,11 +14,6 @@ import { findBreaks, type JsonSchemas } from './format-breaks';
 export const REPOSITORY = fileURLToPath(new URL('../../../../../', import.meta.url));
 const FIXTURES = join(REPOSITORY, 'fixtures');
 
-const RETIRED_VM_FIELDS = [
-  ...['confirmedOn', 'formerNodes', 'generation', 'isForeign', 'laterMove', 'lost.order', 'placedAtMs', 'placedIn'],
-  ...['provisional', 'validUpToFence'],
-];
-
 const DNS_LABEL = '[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?';
 
 /**
@@ -27,6 +23,9 @@ const DNS_LABEL = '[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?';
 const ACCEPTED_CHANGES: readonly string[] = [
   // The button of a stored health check was never shown. The check's action replaces it.
   '.checks[].button: was removed',
+  ...MIGRATIONS.flatMap(({ kind, isRetired, removedFields = [] }) =>
+    isRetired ? [`etcd/${kind}: was removed`] : removedFields.map((field) => `etcd/${kind}.${field}: was removed`),
+  ),
   // A manifest that names only some rules now keeps more backups, and never fewer. Stored policies have all rules.
   ...['newest', 'daily', 'weekly'].map((rule) => `manifest/BackupPolicy.spec.retention.${rule}: the default changed`),
   // Directory scans were removed. The key is in `RETIRED_KEYS`, and nothing reads the inventories.
@@ -35,30 +34,13 @@ const ACCEPTED_CHANGES: readonly string[] = [
   'data/scans/line: was removed',
   // 0.5.0 also accepted these names. A job with a path fails because of its invalid payload.
   'storage-pool.scan.pool: pattern changed to "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$"',
-  // The separate rolling upgrade of 0.5.0 is gone. Nothing reads its records, and a replica deletes its files.
-  'etcd/upgrade: was removed',
-  'etcd/upgrade-package: was removed',
+  // The separate rolling upgrade of 0.5.0 is gone, and a replica deletes its files.
   'data/etcd-choice.json: was removed',
   'data/install-order.json: was removed',
-  // Long operations have one kind of record. Nothing reads their former records, and no worker runs their former jobs.
-  ...[
-    'ca-rotation',
-    'cluster-key-rotation',
-    'compute/shutdown',
-    'hosts/lock',
-    'hosts/operation',
-    'hosts/replacements',
-  ].map((kind) => `etcd/${kind}: was removed`),
+  // No worker runs the former jobs of long operations.
   ...['host.network', 'host.replace', 'host.storage'].map((kind) => `${kind}: was removed`),
-  'etcd/hosts/storage.job: was removed',
-  // Files no longer belong to projects, so only a cluster role gives access to one.
-  ...['names.project', 'names.needsContent', 'deleted.project'].map((path) => `etcd/files/${path}: was removed`),
-  // An incident is no longer one health check, and has a new kind of record.
-  'etcd/alerts/incidents: was removed',
   // Retired budgets are ignored, and the defaults of the budgets that replace them apply.
-  ...['etcd/compute/projects', 'manifest/Project'].flatMap((schema) =>
-    RETIRED_BUDGETS.map((budget) => `${schema}.spec.budgets.${budget}: was removed`),
-  ),
+  ...RETIRED_BUDGETS.map((budget) => `manifest/Project.spec.budgets.${budget}: was removed`),
   // These belong to the undo of a quorum recovery. `requireSupportedData` rejects data in which they still matter.
   'data/awaited-undos.json: was removed',
   'data/recovery/requests.json.kind: was removed',
@@ -68,16 +50,13 @@ const ACCEPTED_CHANGES: readonly string[] = [
   'data/recovery/state.json.undoneFolder: was removed',
   // The hold after a restore replaces these marks. Nothing reads them.
   ...[
-    ...['etcd/compute/vms', 'vm.replace.successor'].flatMap((schema) =>
-      RETIRED_VM_FIELDS.map((field) => `${schema}.${field}`),
-    ),
+    ...RETIRED_VM_FIELDS.map((field) => `vm.replace.successor.${field}`),
     ...['opensAccess', 'changesFilters'].flatMap((field) => [
       `etcd/restore-review/changes.${field}`,
       `etcd/restore-review/state.counts.${field}`,
     ]),
     ...['keptGroups', 'released', 'selectors', 'id'].map((field) => `network/state.put[].${field}`),
     'network/state.version.hold',
-    'etcd/compute/placement-key',
     'node/networks/kept-filters.json',
     'node/networks/reports.json.held',
     'node/networks/unconfirmed-vms.json',

@@ -16,7 +16,7 @@ export const RecoveryKitRecordSchema = z.object({
   clusterKeyId: z.string(),
   /** The ID of the Ceph cluster whose client key the kit contains. */
   storageFsid: z.string().optional(),
-  /** The Ceph user of that key. It is absent if version 0.5.0 has created the kit. */
+  /** The Ceph user of that key. */
   storageUser: z.string().optional(),
   generation: z.number().int(),
 });

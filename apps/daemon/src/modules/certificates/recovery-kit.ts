@@ -12,7 +12,6 @@ import {
   type RecoveryKitContent,
 } from '@quorate/core/cluster-restore/recovery/kit';
 import { AppError } from '@quorate/core/errors/app-error';
-import { SHARED_USER } from '@quorate/core/storage/keys';
 import type { Clock } from '@quorate/kit/clock';
 import { type CaFiles, readClusterCa } from '@quorate/pki/ca-files';
 import { readFormerCas } from '@quorate/pki/ca-trust';
@@ -105,7 +104,7 @@ export const createRecoveryKitService = (deps: RecoveryKitDeps) => {
       const last = await store.get({ signal });
       const storage = last === null ? undefined : await deps.storage.readIdentity(signal);
       const current = { ...deps.keys(), storageFsid: storage?.fsid, storageUser: storage?.user };
-      const problem = findKitProblem(last && { ...last, storageUser: last.storageUser ?? SHARED_USER }, current);
+      const problem = findKitProblem(last, current);
       return { last: last && toKitSummary(last), problem };
     },
   };

@@ -9,6 +9,7 @@ import { isEtcdFailure } from '@quorate/etcd/errors';
 import { systemClock } from '@quorate/kit/clock';
 import type * as z from 'zod';
 import { confirmedRead } from './confirmed-read';
+import { migrateJson } from './migrations';
 import { RETRY, retryOnConflict } from './retry-on-conflict';
 import {
   type CommitOptions,
@@ -190,7 +191,7 @@ export type Codec<T> = {
 
 /**
  * Creates a codec that stores records as UTF-8 JSON and validates them in both directions. Records have a version field
- * `v`, and older formats are migrated on read.
+ * `v`. The formats of earlier releases are converted on read (`migrations.ts`).
  *
  * Fields that the schema does not know, at any depth, are assumed to come from a newer Quorate version. They are
  * preserved when a record is read, copied with changes and written back.
@@ -200,7 +201,7 @@ export const createCodec = <S extends z.ZodType>(schema: S): Codec<z.output<S>> 
     schema,
     encode: (value) => Buffer.from(JSON.stringify(withUnknownFields(value, schema.parse(value)))),
     decode: (kv) => {
-      const raw = readJson(kv);
+      const raw = migrateJson(kv.key, readJson(kv));
       if (isTooDeep(raw)) throw unreadableError(kv.key, createTooDeepError());
       const parsed = parseKnownFields(schema, raw);
       if (!parsed.success) throw unreadableError(kv.key, parsed.error);

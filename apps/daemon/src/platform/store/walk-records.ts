@@ -16,6 +16,7 @@ import {
 import { getRecordKind, isInternalKind } from '@quorate/core/browse/kinds';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { keys } from './keys';
+import { migrateRecord } from './migrations';
 
 /**
  * Converts an etcd key to the path that the API shows: the key without Quorate's root, or "other:" followed by the key
@@ -47,7 +48,8 @@ const FIRST_PAGE_RECORDS = 50;
 const READ_TIMEOUT_MS = 30_000;
 
 /**
- * Yields pages of records, some of which may be empty. Reads from the local member only.
+ * Yields pages of records, some of which may be empty. The records are converted to the current format. Reads from the
+ * local member only.
  * @throws AppError `CONFLICT` if the revision is no longer available, and the errors of any etcd read.
  */
 export async function* walkRecords(
@@ -74,7 +76,7 @@ export async function* walkRecords(
       ...(before === null ? {} : { before }),
     };
     const { kvs, more, count } = await etcd.range(range, { signal, timeoutMs: READ_TIMEOUT_MS });
-    yield kvs.filter(({ key }) => !isExcluded(key));
+    yield kvs.filter(({ key }) => !isExcluded(key)).map(migrateRecord);
     if (!more && before === null) return;
     stride = nextStride(stride, { keys: kvs.map(({ key }) => key), count: Number(count), more });
     limit = estimatePageSize(kvs) ?? limit;

@@ -2,6 +2,7 @@
  * Opens the "sides" from which the backup browser reads. A side is either an open backup or the live store at a fixed
  * revision.
  */
+import { migrateRecord } from '../../../platform/store/migrations';
 import type { RecordSource } from '@quorate/core/api/browse';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
@@ -123,5 +124,5 @@ export const readRecord = async (
 ): Promise<KeyValue | null> => {
   const key = pathToKey(path);
   const { kvs } = await etcd.range({ prefix: key, limit: 1, revision, serializable: true }, { signal });
-  return kvs[0]?.key === key ? kvs[0] : null;
+  return kvs[0]?.key === key ? migrateRecord(kvs[0]) : null;
 };

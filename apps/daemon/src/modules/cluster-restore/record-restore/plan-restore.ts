@@ -2,6 +2,7 @@
  * Plans a restore of individual records by comparing the backup with the live store, each at a fixed revision. Nothing
  * is written.
  */
+import { migrateRecord } from '../../../platform/store/migrations';
 import type { PlannedRecord, RecordRestorePlan } from '@quorate/core/api/record-restore';
 import { getRecordKind } from '@quorate/core/browse/kinds';
 import { mergeSorted } from '@quorate/core/browse/merge';
@@ -118,7 +119,7 @@ async function* readPairsByPrefix(
 
 const readKey = async ({ etcd, revision }: ReadSide, key: string, signal: AbortSignal): Promise<KeyValue | null> => {
   const { kvs } = await etcd.range({ prefix: key, limit: 1, revision, serializable: true }, { signal });
-  return kvs[0]?.key === key ? kvs[0] : null;
+  return kvs[0]?.key === key ? migrateRecord(kvs[0]) : null;
 };
 
 /**

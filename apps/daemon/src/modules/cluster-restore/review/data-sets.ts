@@ -6,6 +6,7 @@ import { readLatestWrites } from '@quorate/etcd/database-file';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import type * as z from 'zod';
 import { keys } from '../../../platform/store/keys';
+import { migrateRecord } from '../../../platform/store/migrations';
 import { keyToPath, walkRecords } from '../../../platform/store/walk-records';
 
 /** The reviewed records of one state of the cluster, by etcd key. */
@@ -67,7 +68,7 @@ export const readLiveKinds = async (
  */
 export const readFileData = async (file: string): Promise<DataSet> => {
   const writes = await readLatestWrites(file, { matches: isReviewedKey, afterRevision: 0n });
-  return new Map([...writes].flatMap(([key, kv]) => (kv === null ? [] : [[key, kv] as const])));
+  return new Map([...writes].flatMap(([key, kv]) => (kv === null ? [] : [[key, migrateRecord(kv)] as const])));
 };
 
 /** Returns the keys of the reviewed records that a database file has changed or deleted after a revision. */

@@ -35,7 +35,6 @@ import {
   reportFencedVms,
   startUnclaimedVmTracker,
   type UnclaimedVms,
-  wasGivenUpWithoutCrashes,
 } from './unclaimed-vms';
 
 const SHORT_DELAY_MS = 300;
@@ -146,7 +145,6 @@ const checkUnclaimedVms = async (
   const check = async (vm: VmResource): Promise<CheckResult> => {
     if (isSuspended(vm)) return { nextCheckMs: LONG_DELAY_MS };
     if (mayReturn(vm.value.node)) return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: true };
-    if (wasGivenUpWithoutCrashes(vm.value)) return resumeFailover(deps, vm, signal);
     const waitMs = (retryAtMs.get(vm) ?? 0) - deps.clock.monotonic();
     if (waitMs > 0) return { nextCheckMs: waitMs };
     return checkVm(deps, { stored: vm, view, shutdownId: powerOn?.id }, signal);
@@ -294,12 +292,6 @@ const countRestarts = (
   const earlier = listRecentRestarts(record.restartsMs, nowMs);
   const crashesMs = earlier.filter((atMs) => record.crashesMs?.includes(atMs));
   return { earlier, restartsMs: [...earlier, nowMs], crashesMs: hasCrashed ? [...crashesMs, nowMs] : crashesMs };
-};
-
-const resumeFailover = async (deps: VmsDeps, stored: VmResource, signal: AbortSignal): Promise<CheckResult> => {
-  const change: Partial<VmRecord> = { desired: 'running', restartsMs: [], givenUpReason: undefined };
-  await updateUnclaimedVm(deps, { stored, change, failure: null }, signal);
-  return { nextCheckMs: SHORT_DELAY_MS };
 };
 
 /** The first start after a cluster shutdown is not a restart, and neither is the repetition of a failed start. */

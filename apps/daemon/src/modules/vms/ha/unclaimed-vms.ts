@@ -40,15 +40,6 @@ export const needsClaim = ({ spec, desired, lost }: VmRecord): boolean =>
   spec.ha && desired === 'running' && lost === undefined;
 
 /**
- * Returns true if version 0.5.0, which counted every failure toward the restart limit, has left the VM stopped, and no
- * other job has changed the VM since.
- */
-export const wasGivenUpWithoutCrashes = (record: VmRecord): boolean =>
-  getGivenUpReason(record) === 'RestartLimitReached' &&
-  record.crashesMs === undefined &&
-  record.task?.kind === 'vm.start';
-
-/**
  * Starts tracking, and calls `onChange` whenever an unclaimed VM appears, changes or disappears. The tracker can lag
  * behind etcd, so a transaction that relies on it must compare the claim.
  */
@@ -67,7 +58,7 @@ export const startUnclaimedVmTracker = (deps: VmsDeps, onChange: () => void) => 
     if (claimedIds === null) return;
     const vm = store.cache.get(name);
     const wasUnclaimed = unclaimedNames.delete(name);
-    const shouldRun = vm !== undefined && (needsClaim(vm.value) || wasGivenUpWithoutCrashes(vm.value));
+    const shouldRun = vm !== undefined && needsClaim(vm.value);
     if (shouldRun && !claimedIds.has(vm.value.spec.id)) unclaimedNames.add(name);
     if (wasUnclaimed || unclaimedNames.has(name)) onChange();
     const { conditions } = store.cache.status(name);
