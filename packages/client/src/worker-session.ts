@@ -72,7 +72,7 @@ type Session = SessionOptions & {
   readonly lease: { renewedAtMs: number };
   /** True while the claim loop pauses before its next request, which takes the pending reports. */
   isPacing: boolean;
-  /** The turn of the latest response to a claim. It is cleared after an error, because older replicas reject it. */
+  /** The turn of the latest response to a claim. */
   turn: string | undefined;
 };
 
@@ -151,7 +151,6 @@ const sync = async (session: Session, { taken, claim, signal }: SyncRequest): Pr
     .mutate({ id, turn, reports: [...taken.values()], ...(claim && { claim }) }, { signal })
     .catch((thrown: unknown) => {
       const error = toClientError(thrown);
-      session.turn = undefined;
       if (INVALID_REQUEST_CODES.has(error.code)) held.isolate(taken, error);
       else held.restore(taken);
       if (error.code === 'WORKER_UNKNOWN') {
@@ -209,7 +208,6 @@ const claimJobs = async (session: Session): Promise<void> => {
     } else {
       const taken = held.take('with-claim');
       const claim = { ...describeClaim(session, taken), max, wait: WAIT_SECONDS };
-      const hasOptionalFields = taken.size > 0 || session.turn !== undefined;
       isResponseLost = false;
       try {
         // A request with reports returns promptly, so a graceful shutdown lets it finish.
@@ -218,8 +216,8 @@ const claimJobs = async (session: Session): Promise<void> => {
       } catch (thrown) {
         isResponseLost = true;
         const { code } = toClientError(thrown);
-        const mayPassWithoutThem = hasOptionalFields && INVALID_REQUEST_CODES.has(code);
-        if (FATAL_CODES.has(code) && !mayPassWithoutThem) throw thrown;
+        const mayPassWithoutReports = taken.size > 0 && INVALID_REQUEST_CODES.has(code);
+        if (FATAL_CODES.has(code) && !mayPassWithoutReports) throw thrown;
         await pauseAfter(session, thrown, finished);
       }
     }

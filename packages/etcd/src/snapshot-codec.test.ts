@@ -145,10 +145,6 @@ describe('decoding a corrupt file', () => {
     expect(parseSnapshotFormat(changed.subarray(0, 1_024))).toMatchObject({ header: { databaseBytes: 7 } });
     await expect(decode(changed)).rejects.toMatchObject({ code: 'SNAPSHOT_CORRUPT' });
   });
-
-  it('names the first supported version for an older format', () => {
-    expect(() => parseSnapshotFormat(Buffer.from('quorate-snapshot-v1 {}\n'))).toThrow('before Quorate 0.5.0');
-  });
 });
 
 /** Returns the bytes of all buffers that are still referenced. vitest.config.ts exposes the garbage collector. */

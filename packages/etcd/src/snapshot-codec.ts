@@ -156,19 +156,13 @@ export type SnapshotFormat =
 
 /**
  * Detects the format from the first kilobyte of a file.
- * @throws AppError `SNAPSHOT_CORRUPT` if the header of an encrypted file is invalid or unsupported.
+ * @throws AppError `SNAPSHOT_CORRUPT` if the header of an encrypted file is invalid.
  */
 export const parseSnapshotFormat = (head: Buffer): SnapshotFormat => {
   const kind = detectSnapshotKind(head);
   if (kind === 'gzip') return { kind, databaseBytes: parseDatabaseBytes(head) };
   if (kind === 'plain') return { kind };
-  const text = head.toString('latin1');
-  if (text.startsWith(UNSUPPORTED_MAGIC))
-    throw new AppError('SNAPSHOT_CORRUPT', {
-      message: 'the backup is encrypted in an unsupported format from before Quorate 0.5.0',
-      hint: 'Use a backup that was created by Quorate 0.5.0 or later.',
-    });
-  const header = HeaderSchema.safeParse(QUORATE_STANZA.exec(text)?.groups);
+  const header = HeaderSchema.safeParse(QUORATE_STANZA.exec(head.toString('latin1'))?.groups);
   if (header.success) return { kind, header: header.data };
   throw new AppError('SNAPSHOT_CORRUPT', {
     message: 'the header of the encrypted file is corrupt or truncated, or Quorate did not encrypt the file',
@@ -214,8 +208,6 @@ const isMissing = (error: unknown): boolean =>
 
 const AGE_MAGIC = 'age-encryption.org/v1\n';
 const QUORATE_STANZA = /^.*\n-> quorate (?<keyId>\w+) (?<compression>\w+) (?<databaseBytes>\d+)\n/;
-/** The start of a file that a development version encrypted. It is recognized only to report a clear error. */
-const UNSUPPORTED_MAGIC = 'quorate-snapshot-v1 ';
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b, 0x08]);
 
 /** The fields of Quorate's stanza in an encrypted file. */
@@ -231,8 +223,7 @@ type SnapshotKind = 'plain' | 'gzip' | 'encrypted';
 /** Detects from its first bytes whether a file is plain, compressed or encrypted. */
 export const detectSnapshotKind = (head: Buffer): SnapshotKind => {
   if (head.subarray(0, GZIP_MAGIC.length).equals(GZIP_MAGIC)) return 'gzip';
-  const text = head.toString('latin1');
-  return text.startsWith(AGE_MAGIC) || text.startsWith(UNSUPPORTED_MAGIC) ? 'encrypted' : 'plain';
+  return head.toString('latin1').startsWith(AGE_MAGIC) ? 'encrypted' : 'plain';
 };
 
 /** The size of the fixed gzip header. Quorate appends an extra field to the first one (RFC 1952, section 2.3.1.1). */

@@ -47,8 +47,7 @@ describe('an encrypted recovery kit', { timeout: 60_000 }, () => {
       await expect(parseKit(text, 'k.age')).rejects.toThrow('k.age is not a recovery kit, or is corrupt');
   });
 
-  it('rejects the formats of older and newer versions', async () => {
-    await expect(open('{ "format": "quorate-recovery-kit", "v": 1 }')).rejects.toThrow('before Quorate 0.5.0');
+  it('rejects the format of a newer version', async () => {
     const newer = await encrypt(PASSPHRASE, { ...content, v: 2 as never });
     await expect(open(newer)).rejects.toThrow('requires a newer Quorate release');
   });

@@ -41,12 +41,6 @@ export const encryptKit = async (content: RecoveryKitContent, secret: KitSecret)
  * @throws AppError `RECOVERY_KIT_UNREADABLE` if the text is not an armored age file.
  */
 export const parseKit = async (text: string, source: string): Promise<Uint8Array> => {
-  if (text.includes('"quorate-recovery-kit"'))
-    throw new AppError('RECOVERY_KIT_UNREADABLE', {
-      message: `${source} has an unsupported format from before Quorate 0.5.0`,
-      hint: 'Use a recovery kit that was created by Quorate 0.5.0 or later.',
-      data: { source },
-    });
   const { armor } = await import('age-encryption');
   try {
     // The limit cuts off the last line of an oversized file, which makes the file invalid.

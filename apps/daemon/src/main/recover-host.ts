@@ -199,10 +199,7 @@ export const readReachedRevision = async (dataDir: string): Promise<bigint> => {
   return maxRevision([firstRestoredRevision(journal?.current()?.operation), BigInt(recovery?.firstRevision ?? 0)]);
 };
 
-/**
- * Returns the generation and the first revision of this host's latest recovery that produced data, even if version 0.5.0
- * has undone it.
- */
+/** Returns the generation and the first revision of this host's latest recovery that produced data. */
 export const readLastRecovery = async (
   dataDir: string,
 ): Promise<{ generation: number; firstRevision: string } | undefined> => {

@@ -268,7 +268,7 @@ export type ScanVmBackupsInput = z.output<typeof ScanVmBackupsInputSchema>;
 export const ScanVmBackupsOutputSchema = z.object({ jobId: JobIdSchema });
 export const VmBackupScanResultSchema = z.object({
   found: z.number(),
-  /** The number of backups that were skipped, because a version before 0.5.0 created them. */
+  /** The number of backups that were skipped, because this release cannot read their format. */
   unsupported: z.number(),
   /** The number of restic snapshots without a valid manifest. They are not listed as backups. */
   ignored: z.number(),
@@ -290,7 +290,7 @@ export const describeReplacedProject = (name: string): string =>
 
 /** Explains the field `unsupported` of a scan's result, for the job's log and the CLI. */
 export const describeUnsupportedBackups = (count: number): string =>
-  `Skipped ${pluralize(count, 'VM backup')} in an unsupported format from before Quorate 0.5.0. ` +
+  `Skipped ${pluralize(count, 'VM backup')} in an unsupported format. ` +
   'Nothing was changed or deleted. To extract a disk with restic, see "Restore without Quorate" in the documentation.';
 
 /** A restic repository, which holds the backups of one project at one destination. */

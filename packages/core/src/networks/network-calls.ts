@@ -23,7 +23,7 @@ export type FilterUpdate = z.infer<typeof FilterUpdateSchema>;
 const StateResponseSchema = z.object({
   /** If this is false, nothing has changed, and the replica must start again with a null base. */
   isBaseKnown: z.boolean(),
-  /** The indexes of the `buckets` that the node lacks. A node of version 0.5.0 omits this, and needs all buckets. */
+  /** The indexes of the `buckets` that the node lacks. Absent if the update has no `buckets`. */
   missingBuckets: z.array(z.number().int()).max(BUCKET_COUNT).optional(),
   /**
    * True if the node enforces this state or a later one. Without a `problem`, false means that it is still applying.

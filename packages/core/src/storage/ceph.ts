@@ -7,7 +7,7 @@ import { MemberNameSchema } from '../cluster/member';
 import { HostTextSchema, hostCall } from '../hosts/call';
 import { RESERVED_FIELD } from '../hosts/devices';
 import { DiskSelectionSchema } from '../hosts/disks';
-import { POOL_USER_PATTERN, SHARED_USER } from './keys';
+import { POOL_USER_PATTERN } from './keys';
 import { CephConnectionSchema } from './rbd';
 
 /** The only pool in Ceph. The storage pool that refers to it can have any name. */
@@ -294,9 +294,9 @@ export const cephCalls = {
     z.object({ latencyMs: z.number().nullable() }),
     READ_TIMEOUT_MS,
   ),
-  /** Returns the settings of a user that may access only the pool, and creates it if needed. Version 0.5.0 names no user. */
+  /** Returns the settings of a user that may access only the pool, and creates it if needed. */
   readCephConnection: hostCall(
-    ClusterSchema.extend({ user: PoolUserSchema.default(SHARED_USER) }),
+    ClusterSchema.extend({ user: PoolUserSchema }),
     CephConnectionSchema,
     READ_TIMEOUT_MS,
   ),

@@ -77,10 +77,7 @@ it('rejects a difference whose base it does not have', async () => {
   expect(copy.getVersion()).toBeNull();
 });
 
-it.each([
-  { receiver: 'compares buckets', comparesBuckets: true, maxEntries: 50 },
-  { receiver: 'has version 0.5.0', comparesBuckets: false, maxEntries: 5_000 },
-])('updates a copy with an unknown state if the receiver $receiver', async ({ comparesBuckets, maxEntries }) => {
+it('sends only the differing buckets to a copy with an unknown state', async () => {
   const copy = createStateCopy();
   const other = createReplica('other', copy.receive);
   const names = listNames(5_000);
@@ -90,7 +87,7 @@ it.each([
   let sentEntries = 0;
   await sendSnapshot({ network: 'default', sender: 'restarted', version }, { from: to, to }, async (update) => {
     sentEntries += update.put.length;
-    if (update.buckets === undefined || !comparesBuckets) return { isBaseKnown: copy.receive(update) };
+    if (update.buckets === undefined) return { isBaseKnown: copy.receive(update) };
     const missingBuckets = copy.keepBuckets(update);
     // Another replica changes buckets that have just been found equal.
     await other(2, toSnapshot('temporary', ...names.slice(3)));
@@ -98,7 +95,7 @@ it.each([
   });
   expect(copy.entries).toEqual(new Map(listEntries(to)));
   expect(copy.getVersion()).toEqual(version);
-  expect(sentEntries).toBeLessThanOrEqual(maxEntries);
+  expect(sentEntries).toBeLessThanOrEqual(50);
 });
 
 it('appends changes to the stored state, and survives an interrupted write and a corrupt neighbor', async () => {

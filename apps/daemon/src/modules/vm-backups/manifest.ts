@@ -7,15 +7,13 @@ import { isAppError } from '@quorate/core/errors/app-error';
 import { repositoryPasswordContext } from '@quorate/core/vm-backups/repository-calls';
 import type { ClusterKey } from '@quorate/pki/secret-cipher';
 import * as z from 'zod';
-import { BACKUP_FORMAT_VERSION, type Manifest, ManifestSchema } from '../resources/definitions/vm-backup';
+import { type Manifest, ManifestSchema } from '../resources/definitions/vm-backup';
 
 export const MANIFEST_PREFIX = 'manifest-';
 export const DELETION_PREFIX = 'deleted-';
 export const PASSWORD_PREFIX = 'password-';
 
 type ProjectKey = { readonly key: ClusterKey; readonly project: string };
-
-const OutdatedManifestSchema = z.object({ v: z.number().lt(BACKUP_FORMAT_VERSION) });
 
 const decryptOrNull = ({ cipher }: ClusterKey, text: string, context: string): string | null => {
   try {
@@ -33,15 +31,13 @@ export const encryptManifest = (backup: Manifest, { key, project }: ProjectKey):
 /**
  * Decodes the content of a manifest file.
  *
- * @returns `unsupported` for an authentic manifest in the format of a version before 0.5.0. Null unless the text is a
+ * @returns `unsupported` for an authentic manifest in a format that this release cannot read. Null unless the text is a
  *   manifest of this project that the current or a former cluster key encrypted.
  */
 export const decryptManifest = (text: string, { key, project }: ProjectKey): Manifest | 'unsupported' | null => {
   const json = decryptOrNull(key, text, `vm-backup-manifest/${project}`);
   if (json === null) return null;
-  const fields: unknown = JSON.parse(json);
-  if (OutdatedManifestSchema.safeParse(fields).success) return 'unsupported';
-  return ManifestSchema.safeParse(fields).data ?? null;
+  return ManifestSchema.safeParse(JSON.parse(json)).data ?? 'unsupported';
 };
 
 /**

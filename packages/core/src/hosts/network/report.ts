@@ -52,7 +52,7 @@ export const HostLinkSchema = z.object({
   /** The file with which systemd-networkd configures the interface. */
   networkFile: HostTextSchema.nullable(),
   vlan: z.object({ parent: HostTextSchema, vlanId: z.number() }).optional(),
-  /** A host that runs 0.5.0 reports only the mode and the hash policy. */
+  /** A stored report of 0.5.0 has only the mode and the hash policy. */
   bond: z
     .object({
       mode: HostTextSchema,

@@ -194,7 +194,7 @@ describe.skipIf(!hasCeph)('a Ceph of three hosts', { timeout: 400_000 }, () => {
   });
 
   it('accepts only encrypted connections', async () => {
-    const { monitors, user, secret } = await call(0, 'readCephConnection', { fsid });
+    const { monitors, user, secret } = await call(0, 'readCephConnection', { fsid, user: 'quorate' });
     const options = ['--conf', '/dev/null', '-m', monitors.join(), '--id', user, '--keyfile', '-', 'ls', 'vms'];
     const list = (...more: string[]) =>
       run('rbd', [...options, '--client-mount-timeout=5', ...more], { input: secret });

@@ -17,7 +17,7 @@ import { createCodec, type RecordsEtcd } from '../../../platform/store/records';
 import { createRecordStore } from './pool';
 import { BackupDevicesSchema } from './vm-backup-devices';
 
-/** The format version of manifests and records. Backups with a lower version are from before Quorate 0.5.0. */
+/** The format version of manifests and records. */
 export const BACKUP_FORMAT_VERSION = 4;
 
 const LocationSchema = z.discriminatedUnion('kind', [

@@ -10,12 +10,10 @@ const OWN = { user: expect.stringMatching(/^quorate\.n1\./), secret: 'key' };
 
 const setUp = () => {
   const node = { id: 'a', name: 'n1', publicKeyPem: 'first' as string | null, facts: { agentId: 'first' } };
-  const member = { quorateVersion: '0.6.0' };
   const reading = { ceph: { fsid: 'managed', source: 'n1' } as object | null, isAbsent: false };
   vi.spyOn(storage, 'readRecord').mockResolvedValue({ value: { fsid: 'managed', hosts: ['n1'] } } as never);
   const deps = {
     calls: () => ({ call: async () => ({ secret: 'key' }) }),
-    listHosts: async () => [{ name: 'r1', member, node: null }],
     resources: { of: () => ({ read: async () => ({ get: () => ({ value: node }) }) }) },
   } as unknown as storage.StorageDeps;
   const observer = { getLast: () => reading, readRecent: async () => reading } as unknown as CephObserver;
@@ -25,19 +23,12 @@ const setUp = () => {
       { pool: { place, ceph: { fsid: 'managed', monitors: [], user: 'quorate', ...ceph } }, node: 'n1' },
       signal,
     );
-  return { member, node, read, reading };
+  return { node, read, reading };
 };
 afterEach(() => void vi.restoreAllMocks());
 
 it('leaves an external pool with its stored key', async () => {
   expect(await setUp().read({ fsid: 'external' })).toBeNull();
-});
-
-it('keeps the shared key while a replica runs 0.5.0, but never serves the recovery key for that reason', async () => {
-  const { member, read } = setUp();
-  member.quorateVersion = '0.5.0';
-  expect(await read()).toBeNull();
-  expect(await read({ user: 'quorate-recovery' })).toEqual(OWN);
 });
 
 it('gives a new host no key while Ceph is unreachable, and serves a known key without Ceph', async () => {

@@ -2,21 +2,15 @@
 import { createHash } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { CEPH_POOL } from '@quorate/core/storage/ceph';
-import { planRevocations, RECOVERY_USER, type Revocation, SHARED_USER, toHostUser } from '@quorate/core/storage/keys';
+import { planRevocations, RECOVERY_USER, type Revocation, toHostUser } from '@quorate/core/storage/keys';
 import { cephUsersCall } from '@quorate/core/storage/rbd';
-import { compareNatural } from '@quorate/core/text/natural-order';
 import { withTimeout } from '@quorate/kit/abort';
-import { getRunningVersion } from '../../nodes/host-service/cluster-hosts';
 import { type NodeRecord, nodeResource } from '../../resources/definitions/node';
-import type { KnownPool, ReadHostKey } from '../pools/deps';
+import type { ReadHostKey } from '../pools/deps';
 import { isLeader, readRecord, type StorageDeps } from './deps';
 import { type Ceph, type CephObserver, changeCeph, unavailableError } from './observe';
 import { findStoragePool, storeRecoveryKey } from './pool';
-import type { StorageRecord } from './store';
 
-type Storage = { readonly record: StorageRecord; readonly pool: Pick<KnownPool, 'ceph'> };
-
-const FIRST_VERSION = '0.6.0';
 /** A guest that is starting, or a node that is being added to the pool, shows that it needs a key within this time. */
 const UNUSED_MS = 60_000;
 const ASK_TIMEOUT_MS = 5_000;
@@ -27,13 +21,6 @@ const getUser = ({ id, name, publicKeyPem, facts }: NodeRecord): string => {
   return toHostUser(name, hash.digest('hex'));
 };
 
-/** An older replica gives the pool's stored key to every node, and an older storage host cannot create other users. */
-const awaitsUpgrade = async (deps: StorageDeps, { record, pool }: Storage, signal: AbortSignal): Promise<boolean> =>
-  pool.ceph?.user === SHARED_USER &&
-  (await deps.listHosts(signal))
-    .filter(({ name, member, isOnline }) => member !== null || (isOnline && record.hosts.includes(name)))
-    .some((host) => compareNatural(getRunningVersion(host) ?? FIRST_VERSION, FIRST_VERSION) < 0);
-
 /** Every replica must call `reconcile` periodically, so that it serves the keys without a request to Ceph. */
 export const createHostKeys = (deps: StorageDeps, observer: CephObserver) => {
   /** The keys in Ceph, by the ID of the Ceph cluster and the user. */
@@ -43,7 +30,6 @@ export const createHostKeys = (deps: StorageDeps, observer: CephObserver) => {
   const read: ReadHostKey = async ({ pool, node }, signal) => {
     const record = pool.place.path === CEPH_POOL ? (await readRecord(deps, signal))?.value : undefined;
     if (record === undefined || record.fsid !== pool.ceph?.fsid) return null;
-    if (await awaitsUpgrade(deps, { record, pool }, signal)) return null;
     const { fsid } = record;
     const host = (await deps.resources.of(nodeResource).read(signal)).get(node)?.value;
     if (host === undefined || host.isVacant)
@@ -68,7 +54,7 @@ export const createHostKeys = (deps: StorageDeps, observer: CephObserver) => {
     const { fsid, source } = ceph;
     const record = (await readRecord(deps, signal))?.value;
     const pool = record?.fsid === fsid ? await findStoragePool(deps, fsid, signal) : undefined;
-    if (record === undefined || pool === undefined || (await awaitsUpgrade(deps, { record, pool }, signal))) return;
+    if (record === undefined || pool === undefined) return;
     const { users } = await deps.calls(source).call('listCephUsers', { fsid }, signal);
     secrets = new Map(users.map(({ user, secret }) => [`${fsid} ${user}`, secret]));
     // Restored records can lack hosts that run guests, until these hosts have connected.
