@@ -6,11 +6,11 @@
  * complete.
  */
 
-import { RETIRED_FILES } from '@quorate/core/old-data/migrations';
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { join } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { RETIRED_FILES } from '@quorate/core/old-data/migrations';
 import type { FoundVolume } from '@quorate/core/storage/pool-calls';
 import { formatBytes } from '@quorate/core/text/format';
 import { readQcow2Header } from '@quorate/core/vms/image-header';

@@ -22,7 +22,6 @@ import { createPasswordHasher } from '../modules/access/users/password-hash';
 import { decryptTarget } from '../modules/monitoring/alerts/channels';
 import { createHistoryStore } from '../modules/monitoring/history/store';
 import { entryCodec, sha256Hex } from '../platform/audit/records';
-import { keys } from '../platform/store/keys';
 import { keyToPath } from '../platform/store/walk-records';
 import { validateRecord } from './records';
 import type { Expected } from './testing/format-cluster';

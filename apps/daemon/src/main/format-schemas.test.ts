@@ -3,10 +3,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { HOST_METRICS, POOL_METRICS, VM_METRICS } from '@quorate/core/api/history-metrics';
-import { MIGRATIONS } from '@quorate/core/old-data/migrations';
 import { filterKinds, isStoredKind, type StoredKind } from '@quorate/core/browse/kinds';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { DOCUMENT_SCHEMAS } from '@quorate/core/manifests/documents';
+import { MIGRATIONS } from '@quorate/core/old-data/migrations';
 import { beforeAll, describe, expect, it } from 'vitest';
 import * as z from 'zod';
 import { RESOURCE_DEFINITIONS } from '../modules/resources/definitions/resources';
@@ -98,9 +98,7 @@ describe('the stored schemas', () => {
 
   it('include every kind of record that has content', () => {
     const missing = filterKinds(() => true).filter((kind) => schemas[`etcd/${kind}`] === undefined);
-    expect(missing.toSorted(), 'Put "// @stored etcd/KIND" above the schema.').toEqual(
-      MARKER_KINDS.toSorted(),
-    );
+    expect(missing.toSorted(), 'Put "// @stored etcd/KIND" above the schema.').toEqual(MARKER_KINDS.toSorted());
   });
 
   it('have no kind or field that a migration would delete', () => {

@@ -23,9 +23,9 @@ import { transferLeadershipBeforeStop } from '../modules/cluster/supervisor/tran
 import { listVirtualUrls } from '../modules/cluster/supervisor/urls';
 import { stopEtcdForDataSwitch } from '../modules/cluster-restore/restore/service';
 import { SAMPLE_INTERVAL_MS } from '../modules/monitoring/metrics/sampler';
+import { removeRetiredFiles, startRewrite } from '../platform/store/rewrite-old-data';
 import { awaitJoinOutcome, completeStartup } from './complete-startup';
 import { recordDataVolume } from './data-volume';
-import { removeRetiredFiles, startRewrite } from '../platform/store/rewrite-old-data';
 import { watchEtcdVersions } from './installed-etcd';
 import { createReplicaApi, type Modules, openModules, startModules } from './modules';
 import { startReplicaBanner } from './replica-banner';

@@ -324,7 +324,7 @@ const MULTI_KIND_FAMILIES: ReadonlySet<string> = new Set(
 );
 
 /** Returns the table entry of a kind. An unknown kind, such as one from a newer version, has no other traits than `old`. */
-export const getKindTraits = (kind: string): KindTraits => 
+export const getKindTraits = (kind: string): KindTraits =>
   TRAITS_BY_KIND.get(kind) ?? { restored: 'old', ...(RETIRED_KINDS.includes(kind) && { category: 'internal' }) };
 /** Returns true if the kind is in the table of Quorate's own kinds. */
 export const isStoredKind = (kind: string): kind is StoredKind => kind !== FOREIGN_KIND && TRAITS_BY_KIND.has(kind);

@@ -1,6 +1,7 @@
 /** Removes credentials and other secrets from stored records before they are shown to users. */
-import { RETIRED_KINDS } from '../old-data/migrations';
+
 import { withRedactedPayload } from '../jobs/payload-secrets';
+import { RETIRED_KINDS } from '../old-data/migrations';
 import { getKindTraits, getRecordKind } from './kinds';
 
 export const REDACTED = '[redacted]';

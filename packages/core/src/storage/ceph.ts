@@ -295,11 +295,7 @@ export const cephCalls = {
     READ_TIMEOUT_MS,
   ),
   /** Returns the settings of a user that may access only the pool, and creates it if needed. */
-  readCephConnection: hostCall(
-    ClusterSchema.extend({ user: PoolUserSchema }),
-    CephConnectionSchema,
-    READ_TIMEOUT_MS,
-  ),
+  readCephConnection: hostCall(ClusterSchema.extend({ user: PoolUserSchema }), CephConnectionSchema, READ_TIMEOUT_MS),
   /** Returns the users that `readCephConnection` has created. A replica never logs their keys. */
   listCephUsers: hostCall(
     ClusterSchema,

@@ -11,7 +11,9 @@ const UTF_8 = new TextDecoder();
 /** A kind is either a single key, or a prefix with keys under it. */
 export const isKeyOfKind = (key: string, kind: string): boolean => {
   const end = keys.root.length + kind.length;
-  return key.startsWith(kind, keys.root.length) && (key.length === end || key[end] === '/') && key.startsWith(keys.root);
+  return (
+    key.startsWith(kind, keys.root.length) && (key.length === end || key[end] === '/') && key.startsWith(keys.root)
+  );
 };
 
 const findConversions = (key: string) => CONVERSIONS.filter(({ kind }) => isKeyOfKind(key, kind));

@@ -2,11 +2,12 @@
  * Opens the "sides" from which the backup browser reads. A side is either an open backup or the live store at a fixed
  * revision.
  */
-import { migrateRecord } from '../../../platform/store/migrations';
+
 import type { RecordSource } from '@quorate/core/api/browse';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { confirmedRead } from '../../../platform/store/confirmed-read';
+import { migrateRecord } from '../../../platform/store/migrations';
 import { pathToKey } from '../../../platform/store/walk-records';
 import type { ReadableSnapshot, SnapshotFile, SnapshotPool } from './snapshot-pool';
 

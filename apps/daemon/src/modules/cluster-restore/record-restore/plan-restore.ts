@@ -2,7 +2,7 @@
  * Plans a restore of individual records by comparing the backup with the live store, each at a fixed revision. Nothing
  * is written.
  */
-import { migrateRecord } from '../../../platform/store/migrations';
+
 import type { PlannedRecord, RecordRestorePlan } from '@quorate/core/api/record-restore';
 import { getRecordKind } from '@quorate/core/browse/kinds';
 import { mergeSorted } from '@quorate/core/browse/merge';
@@ -10,6 +10,7 @@ import { getUnrestorableReason, isKindUnderPrefix, restorablePrefixes } from '@q
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { countKinds } from '../../../platform/store/key-families';
+import { migrateRecord } from '../../../platform/store/migrations';
 import { keyToPath, pathToKey, walkRecords } from '../../../platform/store/walk-records';
 import type { EvaluationContext, RecordEvaluation, WriteEvaluation } from './evaluation';
 import { evaluateRecord } from './restorable-records';
