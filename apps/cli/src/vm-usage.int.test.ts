@@ -66,8 +66,8 @@ describe('several VMs', () => {
   it('are deleted after one confirmation, unless they are protected', async () => {
     for (const name of ['tmp1', 'tmp2'])
       await getCluster().createVm(name, { deletionProtection: name === 'tmp2' }, { labels: { tmp: '' } });
-    const { status, questions } = await quorate('vm delete -l tmp', { answer: '2 VMs' });
-    expect([status, questions]).toEqual([65, [expect.stringContaining('permanently delete tmp1, tmp2')]]);
+    const { status, questions } = await quorate('vm delete -l tmp', { answer: '1 VM' });
+    expect([status, questions]).toEqual([65, [expect.stringContaining('permanently delete tmp1, including')]]);
     expect(await listNames('-l tmp')).toEqual(['tmp2']);
     await outputOf('vm set tmp2 --no-deletion-protection');
     await outputOf('vm rm tmp2 --force');

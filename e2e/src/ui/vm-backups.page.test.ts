@@ -5,7 +5,7 @@ import type { BackupRepository, VmBackup } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
 import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
-import { expectAccessibleAndResponsive } from '../pages/page-assertions';
+import { DEFAULT_VIEWPORT, expectAccessibleAndResponsive, saveScreenshots } from '../pages/page-assertions';
 import { test as realTest } from './testing/real-fixtures';
 import { test } from './testing/simulated-fixtures';
 
@@ -100,7 +100,7 @@ realTest.describe('backups of a real VM', () => {
   realTest('warns about a destination on the host of the VM', { tag: '@extended' }, async ({ page, vmsPage }) => {
     await resetAndGoTo(page, '/vms?name=web1&tab=backups');
     await vmsPage.press('Back up now…');
-    await expect(page.getByRole('dialog')).toContainText('This destination is on the same host as the VM');
+    await expect(page.getByRole('dialog')).toContainText('one failure can destroy both');
   });
 
   realTest('shows and changes the password of a repository', { tag: '@extended' }, async ({ page, vmsPage }) => {
@@ -205,6 +205,7 @@ test.describe('backups in unusual states', () => {
   }) => {
     const as = 'customer-portal-staging-eu-central-blue7';
     const inputs: unknown[] = [];
+    await replica.patch('vmBackups.planRestore', () => ({ name: as, rejection: null, effects: [] }));
     await replica.patch('vmBackups.restore', (_, input) => {
       inputs.push(input);
       return rejection();
@@ -254,6 +255,22 @@ test.describe('backups in unusual states', () => {
     expect(downloads).toMatchObject([{ path: '/disk0p1/hosts' }]);
   });
 
+  test('fits the buttons of the hosts into 1280 pixels, with an object store', async ({ page, replica }) => {
+    await replica.patch('backups.status', async (real) => {
+      const { status } = await real();
+      const offSite = { place: 's3:acme@s3.example.com', lastSuccessAt: AT, lastFailure: null };
+      const dir = '/var/lib/quorate/backups/on-a-separate-disk';
+      const times = { lastSuccessAt: AT, nextAt: new Date(Date.now() + 1_800_000).toISOString() };
+      const replicas = status.replicas.map((state) => ({ ...state, ...times, dir, offSite, freeBytes: 2 ** 37 }));
+      return { status: { ...status, replicas } };
+    });
+    await page.setViewportSize({ width: 1280, height: 900 });
+    await resetAndGoTo(page, '/backups?tab=destinations');
+    await expect(page.getByRole('button', { name: 'Back up now on host-0' })).toBeInViewport({ ratio: 1 });
+    await saveScreenshots(page, 'backup-destinations-1280');
+    await page.setViewportSize(DEFAULT_VIEWPORT);
+  });
+
   test('shows the report of a corrupt repository', async ({ page, replica }) => {
     await replica.patch('vmBackupRepositories.list', () => ({ repositories: [CORRUPT_REPOSITORY] }));
     await resetAndGoTo(page, '/backups?tab=destinations');
@@ -296,6 +313,7 @@ test.describe('backups in unusual states', () => {
   test('offers to undo a failed restore in place', { tag: '@extended' }, async ({ page, replica, vmsPage }) => {
     const restore = { backup: 'b1', state: 'failed', percent: 40, detail: 'a pack is missing', canUndo: true } as const;
     await replica.patchEach('vms', (vm) => ({ ...vm, status: { ...vm.status, restore } }));
+    await replica.patch('vms.planAction', () => ({ vms: [{ name: 'build1', rejection: null, effects: [] }] }));
     const inputs = await replica.spy('vms.undoRestore');
     await page.goto(`${replica.url}/vms?name=build1`);
     await expect(page.getByText('The copy cannot finish (40%): a pack is missing.')).toBeVisible();

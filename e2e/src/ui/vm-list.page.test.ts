@@ -33,7 +33,7 @@ test.describe('the list of VMs', () => {
     await expect(getRow(page, 'legacy-erp')).toContainText(/unreachable.*app=customer-portal.*\+5/);
     await expect(getRow(page, 'legacy-erp').getByRole('button', { name: /Last known state: running/ })).toBeVisible();
     await expect(getRow(page, 'db1').getByRole('button', { name: /^Changes are pending/ })).toBeVisible();
-    await expect(page.getByText(/iB allocated to disks and snapshots/)).toBeVisible();
+    await expect(page.getByText(/iB allocated to disks/)).toBeVisible();
     await saveScreenshots(page, 'vm-list');
     const boxes = await getRows(page).evaluateAll((rows) => rows.map((row) => row.getBoundingClientRect().toJSON()));
     expect(boxes.filter(({ bottom }) => bottom <= 900).length).toBeGreaterThanOrEqual(18);
@@ -159,6 +159,17 @@ test.describe('the list of VMs', () => {
     await vmsPage.press('Reboot 2 VMs');
     await expect(page.getByRole('alert').filter({ hasText: '1 of 2 VMs rebooting' })).toBeVisible();
     await expect(page.getByRole('list', { name: 'Failed' })).toContainText('VM worker-9 is being migrated');
+  });
+
+  test('names the selected VMs that an action leaves out, and why', async ({ page, replica }) => {
+    await replica.api.vms.update.mutate({ name: 'worker-11', spec: { deletionProtection: true } });
+    await resetAndGoTo(page, '/vms');
+    await select(page, 'worker-11', 'worker-12');
+    await selectBulkAction(page, 'Delete…');
+    await expect(page.getByRole('alertdialog', { name: 'Delete 1 of 2 VMs?' })).toBeVisible();
+    await expect(page.getByRole('list', { name: 'Left out' })).toContainText(/worker-11.*protect/);
+    await expect(page.getByRole('list', { name: 'Selected items' })).toContainText(/worker-12.*deleted with 1 disk/);
+    await saveScreenshots(page, 'vm-bulk-delete');
   });
 
   test('migrates, powers off and starts the selected VMs, and deletes them after "delete" is typed', async ({

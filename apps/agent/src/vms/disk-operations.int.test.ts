@@ -252,7 +252,7 @@ describe.skipIf(installedQemu === null)('VM snapshots', () => {
     });
     await expect(node.call(vmCalls.revert, { ...vm, name: 'warm', hasMemory: true })).rejects.toMatchObject({
       code: 'VM_STATE',
-      message: expect.stringContaining('(memory: 16 MiB)'),
+      message: expect.stringContaining('and 16 MiB of memory'),
     });
     for (const _ of ['first call', 'retry']) await node.call(vmCalls.deleteSnapshot, { ...vm, name: 'warm' });
     await terminal.type('C', 'count 4');

@@ -1,7 +1,7 @@
 /** Reverts a VM to a snapshot. A revert cannot be undone, so all checks precede the first change. See DESIGN.md. */
 
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
-import { possibleMemorySizes, withoutPadding } from '@quorate/core/vms/guest-memory';
+import { requireSameSize } from '@quorate/core/vms/guest-memory';
 import type { SnapshotMemory, VmDisk, VmSpec } from '@quorate/core/vms/vm';
 import { getAttachedDisks, getAttachedSlots, withSnapshotDisks } from '@quorate/core/vms/vm-disks';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
@@ -38,8 +38,6 @@ type RevertPlan = {
   /** Why the guest boots instead of continuing with the saved memory, or null. */
   readonly bootReason: string | null;
 };
-
-const MIB = 2 ** 20;
 
 /**
  * Reverts the VM to a snapshot. The caller must hold the VM's lock. The current process is always terminated, because
@@ -149,19 +147,6 @@ const findBootReason = async (
   if (!(await supportsMachineType(qemu, memory.machineType, signal)))
     return `QEMU ${qemu.version} does not support the machine type ${memory.machineType}`;
   return null;
-};
-
-/** Throws `VM_STATE` if the VM's vCPU count or memory size was edited since the snapshot. */
-const requireSameSize = (spec: VmSpec, snapshot: string, { cpus, sizeBytes }: SnapshotMemory): void => {
-  const required: string[] = [];
-  if (cpus !== spec.cpus) required.push(`vCPUs: ${cpus}`);
-  if (!possibleMemorySizes(spec.memoryBytes).includes(sizeBytes))
-    required.push(`memory: ${withoutPadding(sizeBytes) / MIB} MiB`);
-  if (required.length === 0) return;
-  throw new AppError('VM_STATE', {
-    message: `snapshot ${snapshot} includes memory, so VM ${spec.name} must have the same hardware as when the snapshot was created (${required.join(', ')})`,
-    hint: 'Set these values with "quorate vm set", then retry.',
-  });
 };
 
 const requireStartable = async (context: VmContext, spec: VmSpec, signal: AbortSignal): Promise<void> => {

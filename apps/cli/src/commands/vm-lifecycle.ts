@@ -1,14 +1,14 @@
 // Implements `quorate vm resize`, `clone` and `delete`.
 
 import { CloneVmInputSchema, ResizeVmInputSchema, vmKind } from '@quorate/core/api/vms';
-import { describeDisksWithoutBackup, listVmDisks } from '@quorate/core/descriptions/vm-disks';
-import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
+import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { Option } from 'commander';
 import * as z from 'zod';
 import type { CommandFactory } from '../usage/command-factory';
 import { formatBytes } from '../view/format';
 import { confirm, parseWholeNumber, validateInput } from './command';
 import { getResource } from './resource-requests';
+import { requirePossible } from './vm-plan';
 import { forEachVm } from './vm-selection';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, YES_OPTION } from './vm-task';
 
@@ -75,18 +75,16 @@ const deleteCommand: CommandFactory = (run) =>
     .addOption(new Option('--force', 'same as --yes').implies({ yes: true }))
     .action(
       run(async (session, { wait, yes }: TaskOptions & { readonly yes?: boolean }, [name = '']) => {
-        const { metadata, spec, status } = await getResource(session, vmKind, name);
-        requireUnprotected({ ...spec, name: metadata.fullName }, 'delete');
-        const action = 'permanently delete this VM with its disks and snapshots';
-        const excluded = describeDisksWithoutBackup({ status });
-        if (excluded !== null) session.terminal.err(`Warning: ${excluded}\n`);
-        if (!yes)
+        const { metadata } = await getResource(session, vmKind, name);
+        if (!yes) {
+          await requirePossible(session, name, { type: 'delete' });
           await confirm(session, {
             expected: name,
             operation: `deleting VM ${name}`,
-            action,
+            action: 'permanently delete this VM with its disks and snapshots',
             pastParticiple: 'deleted',
           });
+        }
         await runTask(session, {
           wait,
           request: (api, callOptions) =>

@@ -13,6 +13,7 @@ import { count } from '../view/format';
 import { confirm, ExitStatus } from './command';
 import { MAX_PAGE_SIZE } from './paging';
 import { getResource } from './resource-requests';
+import { printPlans } from './vm-plan';
 
 export const VM_SELECTOR_OPTION = [
   '-l, --selector <selector>',
@@ -75,10 +76,14 @@ export const forEachVm =
           handler(vmSession, { ...options, ...extra } as Parameters<typeof handler>[1], [name, ...rest]);
         if (selector === undefined && names.length === 1) return runFor(session, names[0] ?? '');
         if (!options.local) await requireVms(session, named);
-        if (behavior.isDeletion && !options.yes && !options.force) await confirmDeletion(session, names);
+        const needsConfirmation = behavior.isDeletion && !options.yes && !options.force;
+        const rejections = needsConfirmation ? await confirmDeletion(session, names) : undefined;
         await runAll(session, names, {
           concurrency: behavior.isSequential ? 1 : MAX_CONCURRENT_VMS,
-          runFor: (vmSession, name) => runFor(vmSession, name, behavior.isDeletion ? { yes: true } : {}),
+          runFor: async (vmSession, name) => {
+            if (rejections?.has(name)) throw rejections.get(name);
+            await runFor(vmSession, name, behavior.isDeletion ? { yes: true } : {});
+          },
         });
       }),
     );
@@ -100,13 +105,20 @@ const requireVms = async (session: Session, names: readonly string[]): Promise<v
   for (const name of names) await getResource(session, vmKind, name);
 };
 
-const confirmDeletion = (session: Session, names: readonly string[]): Promise<void> =>
-  confirm(session, {
+/** Returns the errors of the VMs that cannot be deleted, which the confirmation leaves out. */
+const confirmDeletion = async (session: Session, selected: readonly string[]) => {
+  const rejections = await printPlans(session, selected, { type: 'delete' });
+  const names = selected.filter((name) => !rejections.has(name));
+  if (names.length === 0) return rejections;
+  for (const [name, { message }] of rejections) session.terminal.err(`${name} is left out: ${message}\n`);
+  await confirm(session, {
     expected: count(names.length, 'VM'),
     operation: `deleting ${names.join(', ')}`,
     action: `permanently delete ${names.join(', ')}, including disks and snapshots`,
     pastParticiple: 'deleted',
   });
+  return rejections;
+};
 
 type Work = { readonly concurrency: number; readonly runFor: (session: Session, name: string) => Promise<void> };
 

@@ -6,6 +6,7 @@ import type { CommandFactory } from '../usage/command-factory';
 import { formatVmSnapshots } from '../view/vms';
 import { confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { getResource } from './resource-requests';
+import { requirePossible } from './vm-plan';
 import { forEachVm, ONE_NAME_OR_SELECTOR } from './vm-selection';
 import { defineVmTaskCommand, runTask, type TaskOptions, VM_ARGUMENT, YES_OPTION } from './vm-task';
 
@@ -72,6 +73,7 @@ const revertCommand: CommandFactory = (run) =>
         const action = `revert VM ${name} and discard all changes since this snapshot`;
         if (!yes) {
           input.expectedId = (await getResource(session, vmKind, name)).metadata.id;
+          await requirePossible(session, name, { type: 'revert', snapshot });
           await confirm(session, {
             expected: snapshot,
             operation: `reverting VM ${name}`,

@@ -186,7 +186,10 @@ const ResourceTotalsSchema = z.object({
 });
 /** One page of VMs. `used` adds up the matching VMs of all pages. `quota` is the cluster's, and 0 means no limit. */
 export const ListVmsOutputSchema = vmKind.listSchema.extend({
-  used: ResourceTotalsSchema,
+  used: ResourceTotalsSchema.extend({
+    diskBytes: z.number().describe('What counts toward the quota, where each snapshot has the full size of its disks.'),
+    allocatedDiskBytes: z.number().optional().describe('The size of the disks, without snapshots.'),
+  }),
   quota: ResourceTotalsSchema,
   /** The ISO 8601 time of the latest backup of each listed VM by full name, or null. Requires `withBackups`. */
   lastBackups: z.record(z.string(), z.string().nullable()).optional(),

@@ -1,6 +1,6 @@
 /**
  * Describes how traffic can find a clone or a restored copy, which has the labels of its original. The API returns the
- * result as warnings, and the dashboard shows it before the copy is created. See docs/guides/virtual-machines.md.
+ * result as warnings, and in the copy's plan. See docs/guides/virtual-machines.md.
  */
 import type { Warning } from '../api/warnings';
 import { describeIsolationRemedy } from '../networks/isolation';

@@ -5,9 +5,10 @@ import { formatBytes } from '../text/format';
 import { DISK_BUSES, SECTOR_FORMATS } from '../vms/vm-disks';
 
 export type ListedDisk = VmDiskInfo & { readonly isAttached: boolean };
+type WithDisks = { readonly status: Pick<Vm['status'], 'disks' | 'unusedDisks'> };
 
 /** Returns the attached and the unused disks, ordered by slot. */
-export const listVmDisks = ({ status: { disks, unusedDisks = [] } }: Pick<Vm, 'status'>): ListedDisk[] =>
+export const listVmDisks = ({ status: { disks, unusedDisks = [] } }: WithDisks): ListedDisk[] =>
   [...disks, ...unusedDisks]
     .map((disk, index) => ({ ...disk, isAttached: index < disks.length }))
     .sort((a, b) => a.slot - b.slot);
@@ -17,7 +18,7 @@ export const describeDiskState = (disk: ListedDisk): string =>
   `${describeAttachment(disk)}${disk.backup === false ? ', not backed up' : ''}`;
 
 /** Returns a sentence that names the disks that a new backup of the VM would lack, or null if there are none. */
-export const describeDisksWithoutBackup = (vm: Pick<Vm, 'status'>): string | null => {
+export const describeDisksWithoutBackup = (vm: WithDisks): string | null => {
   const slots = listVmDisks(vm).flatMap(({ slot, backup, isAttached }) =>
     backup === false || !isAttached ? slot : [],
   );

@@ -6,8 +6,10 @@
  * already sent go unnoticed. The fast path is used for memory blocks whose size is a multiple of 64 pages.
  * Source: `cpu_physical_memory_sync_dirty_bitmap` in QEMU's include/exec/ram_addr.h, fixed in March 2024.
  */
+import { AppError } from '../errors/app-error';
+import { pluralize } from '../text/format';
 import { compareNatural } from '../text/natural-order';
-import type { VmSpec } from './vm';
+import type { SnapshotMemory, VmSpec } from './vm';
 
 /** A node's QEMU. `version` is QEMU's version, for example "7.2.22". */
 type Emulator = { readonly accel: 'kvm' | 'tcg'; readonly version: string };
@@ -53,4 +55,14 @@ export const possibleMemorySizes = (configuredBytes: number): readonly number[] 
 export const getSavedMemoryLimits = (memoryBytes: number): { pauseAtBytes: number; maxBytes: number } => {
   const mebibytes = withoutPadding(memoryBytes) / MIB;
   return { pauseAtBytes: (Math.ceil(1.4 * mebibytes) + 16) * MIB, maxBytes: (Math.ceil(2.5 * mebibytes) + 64) * MIB };
+};
+
+/** Throws `VM_STATE` if a VM's vCPU count or memory size was edited since a snapshot saved its memory. */
+export const requireSameSize = (spec: VmSpec, snapshot: string, { cpus, sizeBytes }: SnapshotMemory): void => {
+  if (cpus === spec.cpus && possibleMemorySizes(spec.memoryBytes).includes(sizeBytes)) return;
+  const size = `${pluralize(cpus, 'vCPU')} and ${withoutPadding(sizeBytes) / MIB} MiB of memory`;
+  throw new AppError('VM_STATE', {
+    message: `snapshot ${snapshot} includes memory, so VM ${spec.name} must have its earlier size of ${size}`,
+    hint: 'Change the size of the VM, and then revert it.',
+  });
 };

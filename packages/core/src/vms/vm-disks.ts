@@ -123,3 +123,7 @@ export const getDiskLayout = (spec: VmSpec): VmSnapshot['disks'] =>
     ...(disk.wwn !== undefined && { wwn: disk.wwn }),
     ...(disk.serial !== undefined && { serial: disk.serial }),
   }));
+
+/** Returns a VM's allocated disk space: the size of its disks, including unused ones, without their snapshots. */
+export const getAllocatedDiskBytes = (spec: VmSpec): number =>
+  getAllDisks(spec).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);

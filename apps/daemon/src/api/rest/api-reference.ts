@@ -259,6 +259,8 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'vmBackups.create': '{"vm":"web1"}',
   'vmBackups.restore': '{"as":"web1-again"}',
   ...IMPORT_EXAMPLES,
+  'vmBackups.planRestore': '{"as":"web1-again"}',
+  'vms.planAction': '{"names":["web1"],"action":{"type":"delete"}}',
   'vms.planProtection': '{"names":["web1"]}',
   'vms.protect': '{"names":["web1"]}',
   'vms.clone': '{"as":"web2"}',

@@ -40,6 +40,8 @@ const NEUTRAL_FIELDS = [
   // These are evaluated within one VM or one project.
   ...['snapshot', 'selector', 'requiredAntiAffinity', 'preferredAntiAffinity', 'peer.name'],
   ...['vms.planProtection.policy', 'vms.protect.policy', 'vms.protect.confirmed.name'],
+  // A local name in the project of the named VM.
+  'vms.planAction.action.as',
   // Paths in the file systems of the named backup.
   ...['vmBackups.browse.path', 'vmBackups.download.path'],
   // The caller's own keys, and settings for the guest.

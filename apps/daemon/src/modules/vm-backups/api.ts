@@ -12,6 +12,7 @@ import {
   type TakeVmBackupInput,
   VM_BACKUP_KIND,
   type VmBackup,
+  type VmBackupDestination,
   type VmBackupTask,
 } from '@quorate/core/api/vm-backups';
 import { vmKind } from '@quorate/core/api/vms';
@@ -35,10 +36,11 @@ import { planCopy } from './backup-jobs';
 import { findBackupUse } from './backup-users';
 import { purgeBackup, undeleteBackup } from './deleted-backups';
 import type { BackupsDeps } from './deps';
-import { chooseVmLocation } from './locations';
+import { chooseVmLocation, describeLocation } from './locations';
 import { backupNotFoundError, findCompleteBackup, findOwner } from './maintenance';
 import { requireChangeablePassword } from './passwords';
 import { requireBackupShare, sumSizes } from './pool-share';
+import { isSeparateFromVm, readDestinations } from './qualities';
 import { getPassword, getRepository, isWritable } from './repositories';
 import { listDisks } from './restore';
 import { getRetainedUntil } from './retention';
@@ -51,6 +53,17 @@ const getJobSubject = async (deps: BackupsDeps, record: VmBackupRecord, signal: 
   vm: (await findOwner(deps, record, signal)).name,
   ...toSeries(record.vm),
 });
+
+type NewBackup = { readonly vm: string; readonly destination: VmBackupDestination };
+
+const planNewBackup = async (deps: BackupsDeps, { vm: name, destination }: NewBackup, signal: AbortSignal) => {
+  const vm = (await deps.vms.get(name, signal))?.value;
+  if (vm === undefined) throw notFoundError(vmKind, name);
+  const place = await chooseVmLocation(deps, { vm, destination }, signal);
+  const bytes = sumSizes(getBackedUpDisks(vm.spec));
+  await requireBackupShare(deps, { project: vm.spec.project, place, bytes }, signal);
+  return { vm, place };
+};
 
 export const createVmBackups = (deps: BackupsDeps) => ({
   list: async ({ vm, orphaned, deleted }: ListVmBackupsInput, signal: AbortSignal): Promise<ListVmBackupsOutput> => {
@@ -77,6 +90,14 @@ export const createVmBackups = (deps: BackupsDeps) => ({
     const record = await findCompleteBackup(deps, id, signal);
     return toApiBackup(record, await findOwner(deps, record, signal), deps);
   },
+  /** Returns sentences that say where `create` would store a backup. Throws like `create`. */
+  describeNewBackup: async (request: NewBackup, signal: AbortSignal): Promise<string[]> => {
+    const { vm, place } = await planNewBackup(deps, request, signal);
+    const location = `The backup is stored in ${describeLocation(place)}.`;
+    const pool = place.kind === 'node' ? { name: place.pool.name, node: place.node } : null;
+    if (isSeparateFromVm(pool, vm, await readDestinations(deps, signal))) return [location];
+    return [location, "The VM's disks are in the same place, so one failure can destroy both."];
+  },
   /** Enqueues a backup job. Throws `NOT_FOUND`, `QUOTA_EXCEEDED` and the errors of `chooseLocation`. */
   create: async (request: TakeVmBackupInput, mutation: AuditedMutationContext): Promise<VmBackupTask> => {
     const { signal } = mutation;
@@ -86,11 +107,8 @@ export const createVmBackups = (deps: BackupsDeps) => ({
       mutation.audit.change({ target: request.vm, subject: { id: vmId, project, jobId: earlier.id } });
       return { id: earlier.id, jobId: earlier.id };
     }
-    const vm = (await deps.vms.get(request.vm, signal))?.value;
-    if (vm === undefined) throw notFoundError(vmKind, request.vm);
+    const { vm } = await planNewBackup(deps, { vm: request.vm, destination: request }, signal);
     const { project } = vm.spec;
-    const place = await chooseVmLocation(deps, { vm, destination: request }, signal);
-    await requireBackupShare(deps, { project, place, bytes: sumSizes(getBackedUpDisks(vm.spec)) }, signal);
     mutation.audit.change({ target: request.vm });
     const payload = { ...JSON.parse(JSON.stringify(request)), ...toSeries(vm.spec) };
     const jobId = await enqueueJob(deps, buildVmJob(VM_BACKUP_KIND, payload), mutation);

@@ -35,10 +35,21 @@ export const readDestinations = async (
   };
 };
 
+/** Returns false if one failure can destroy both a VM's disks and a backup in `pool`, which is null for S3. */
+export const isSeparateFromVm = (
+  pool: BackupFacts['pool'],
+  { node, spec }: Pick<VmRecord, 'node' | 'spec'>,
+  { pools }: Destinations,
+): boolean => {
+  if (pool === null) return true;
+  const isShared = (name: string): boolean => pools.get(name)?.isShared === true;
+  const diskPools = spec.disks.map(({ volume }) => volume.pool.name);
+  return isShared(pool.name) ? !diskPools.includes(pool.name) : pool.node !== node || diskPools.every(isShared);
+};
+
 /** Returns the function that assesses the backups of one VM. */
 export const createAssessor = ({ node, spec }: Pick<VmRecord, 'node' | 'spec'>, destinations: Destinations): Assess => {
   const isShared = (pool: string): boolean => destinations.pools.get(pool)?.isShared === true;
-  const diskPools = spec.disks.map(({ volume }) => volume.pool.name);
   const allDisks = getAllDisks(spec);
   const neededDisks = getBackedUpDisks(spec);
   const isAvailable = ({ pool, bucket }: BackupFacts): boolean => {
@@ -46,14 +57,10 @@ export const createAssessor = ({ node, spec }: Pick<VmRecord, 'node' | 'spec'>, 
     const nodes = destinations.pools.get(pool.name)?.nodes ?? [];
     return isShared(pool.name) ? nodes.length > 0 : nodes.includes(pool.node);
   };
-  const isSeparate = ({ pool }: BackupFacts): boolean => {
-    if (pool === null) return true;
-    return isShared(pool.name) ? !diskPools.includes(pool.name) : pool.node !== node || diskPools.every(isShared);
-  };
   return (backup) => ({
     isUsable: backup.isUsable,
     isAvailable: isAvailable(backup),
-    isSeparate: isSeparate(backup),
+    isSeparate: isSeparateFromVm(backup.pool, { node, spec }, destinations),
     isComplete: neededDisks.every((disk) => containsDisk(backup.disks, disk)),
     isVerified: backup.isVerified,
     isOffSite: backup.isOffSite,

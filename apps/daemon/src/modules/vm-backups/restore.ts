@@ -10,8 +10,10 @@ import { getAttachedDisks } from '@quorate/core/vms/vm-disks';
 import type { JobRun } from '../jobs/job-kind';
 import { hasSnapshot, type StoredVmBackup, type VmBackupRecord } from '../resources/definitions/vm-backup';
 import { type BackupDevices, getExcludedSlots, listSavedDisks } from '../resources/definitions/vm-backup-devices';
+import { formatNames } from '../storage/pools/deps';
 import { recordFailedRestore } from './corruption';
 import type { BackupsDeps } from './deps';
+import { getBucket, getPool, listNodesOfPool, noAccessError } from './locations';
 import { backupNotFoundError, findCompleteBackup, findOwner, withBackupInUse } from './maintenance';
 import { withNodeAccess } from './node-access';
 import { openRepository } from './repositories';
@@ -96,6 +98,26 @@ export const createRestoreOperations = (deps: BackupsDeps) => ({
     const owner = await findOwner(deps, record, signal);
     const savedDisks = listSavedDisks(record.vm.devices, record.takenAtMs);
     return { ...record.vm, ...owner, ...describeAllDisks(record), savedDisks, damage: record.damage };
+  },
+  /**
+   * Checks that a backup can be read now. `soleNode` is the node whose own disk stores the backup, if there is one.
+   *
+   * @throws AppError `NODE_UNSCHEDULABLE` if no host that has the backup is up, or `CONFLICT` for a former object store.
+   */
+  locateBackup: async (id: string, signal: AbortSignal): Promise<{ readonly soleNode?: string }> => {
+    const { place } = await findCompleteBackup(deps, id, signal);
+    if (place.kind === 'object-store') {
+      await getBucket(deps, place.bucket, signal);
+      return {};
+    }
+    const holders = await listNodesOfPool(deps, place, signal);
+    if (holders.length === 0) throw noAccessError(place);
+    if (!(await deps.nodes(signal)).some(({ name, isAlive }) => isAlive && holders.includes(name)))
+      throw new AppError('NODE_UNSCHEDULABLE', {
+        message: `the backup cannot be read, because the hosts that store it are down: ${formatNames(holders)}`,
+        hint: 'Start a host that stores the backup, or restore a backup from another location.',
+      });
+    return (await getPool(deps, place.pool.name, signal)).isShared ? {} : { soleNode: place.node };
   },
   /**
    * Restores a backup to new volumes on a node. `volumes` lists the disks, the firmware volumes and optionally the seed.

@@ -39,6 +39,8 @@ const BACKUPS_PATH = '/v1/vm-backups';
 const BACKUP_PATH = `${BACKUPS_PATH}/{id}`;
 const REPOSITORIES_PATH = '/v1/vm-backup-repositories';
 
+export const RESTORE_RULE = { ...BY_BACKUP_ID, names: ['as'], findRestricted: findRestrictedNicSetting };
+
 const readProcedure = (path: RestMeta['path'], summary: string) =>
   viewerProcedure.meta({ rest: { method: 'GET', path, tag: 'vms', summary } });
 /** Builds a route that responds with 202 as soon as its job is enqueued. */
@@ -92,7 +94,7 @@ export const vmBackupsRouter = t.router({
     .output(VmBackupTaskSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.vmBackups.verify(input.id, toMutationContext(ctx, signal))),
   restore: taskProcedure('POST', `${BACKUP_PATH}/restore`, 'Restore a VM backup, as the original VM or as a copy')
-    .meta({ project: { ...BY_BACKUP_ID, names: ['as'], findRestricted: findRestrictedNicSetting } })
+    .meta({ project: RESTORE_RULE })
     .input(RestoreVmBackupInputSchema.strict())
     .output(VmTaskSchema)
     .mutation(async ({ ctx, input, signal }) =>

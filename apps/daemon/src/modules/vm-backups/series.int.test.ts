@@ -66,6 +66,7 @@ const createDeps = () => {
     },
     nodes: async () => NODES.map((name) => ({ name, isAlive: name !== 'down' })),
     pools: { known: async () => POOLS.map((name) => ({ place: { name }, isShared: name === 'nfs', nodes: NODES })) },
+    links: { connectedNodes: () => [] },
     findUnmanagedReader: () => undefined,
   } as unknown as BackupsDeps;
 };
@@ -144,6 +145,18 @@ const planInPlace = (id: string) => {
   return createRestoreInPlaceOperations(vmsDeps).planRestoreInPlace(id, signal);
 };
 const getTemplate = (id: string) => createRestoreOperations(deps).getVmTemplate(id, signal);
+
+it('locates a backup for a restore, unless the host that stores it is down', async () => {
+  const locate = async (node: string, pool: string) => {
+    const place = { kind: 'node', node, pool: { name: pool, type: 'dir', path: null } } as const;
+    const record = createBackupRecord(1, { place });
+    await write(deps.store.put(record.id, record));
+    return createRestoreOperations(deps).locateBackup(record.id, signal);
+  };
+  expect(await locate('n2', 'local')).toEqual({ soleNode: 'n2' });
+  expect(await locate('down', 'nfs')).toEqual({});
+  await expect(locate('down', 'local')).rejects.toThrow('the hosts that store it are down');
+});
 
 describe('backups from a wrong clock', () => {
   const store = async (vm: Identity, day: number, fields: Parameters<typeof createBackupRecord>[1]) => {

@@ -415,6 +415,8 @@ export type AuditNotes = {
 export type Effects = {
   readonly change?: ProtectionChange | undefined;
   readonly consequences?: readonly Consequence[] | undefined;
+  /** Sentences that describe the change in a dry run. They need no consent. */
+  readonly notes?: readonly string[] | undefined;
 };
 /** Services call this through `requireConsent` in `platform/consent/consent.ts`. */
 export type Consent = (effects: Effects, signal: AbortSignal) => Promise<Txn>;

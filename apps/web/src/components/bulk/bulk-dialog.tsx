@@ -165,10 +165,15 @@ const useBulkRun = <Item,>({ action, items, onStart: notifyStart, onSettled }: B
 
 type ItemListProps = {
   readonly label: string;
-  readonly rows: readonly { readonly key: string; readonly name: string; readonly error?: string }[];
+  readonly rows: readonly {
+    readonly key: string;
+    readonly name: string;
+    readonly detail?: string | undefined;
+    readonly error?: string | undefined;
+  }[];
 };
 
-const ItemList = ({ label, rows }: ItemListProps) => (
+export const ItemList = ({ label, rows }: ItemListProps) => (
   <section
     aria-label={`${label}, scrollable`}
     // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region must be reachable by keyboard
@@ -176,9 +181,10 @@ const ItemList = ({ label, rows }: ItemListProps) => (
     className="max-h-56 overflow-y-auto rounded-md border border-line focus-visible:-outline-offset-2"
   >
     <ul aria-label={label} className="divide-y divide-line text-xs">
-      {rows.map(({ key, name, error }) => (
+      {rows.map(({ key, name, detail, error }) => (
         <li key={key} className="px-3 py-1.5 wrap-anywhere">
           {name}
+          {detail && <span className="block text-soft">{detail}</span>}
           {error && <span className="block text-critical">{error}</span>}
         </li>
       ))}

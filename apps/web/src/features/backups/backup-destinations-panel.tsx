@@ -41,9 +41,9 @@ const renderState = ({ enabled, lastFailure, intervalMs }: Host) => {
 const listColumns = (hosts: readonly Host[]): (Column<Host> | false)[] => [
   { header: 'Host', truncate: 'narrow', cell: ({ replica }) => replica },
   { header: 'Schedule', cell: renderState },
-  { header: 'Directory', truncate: 'normal', cell: ({ dir }) => dir },
+  { header: 'Directory', truncate: 'narrow', cell: ({ dir }) => dir },
   { header: 'Free', align: 'right', cell: ({ freeBytes }) => freeBytes !== null && formatBytes(freeBytes) },
-  { header: 'Retention', truncate: 'normal', cell: ({ retention }) => describeRetention(retention) },
+  { header: 'Retention', truncate: 'narrow', cell: ({ retention }) => describeRetention(retention) },
   { header: 'Last backup', cell: ({ lastSuccessAt }) => renderTime(lastSuccessAt) },
   { header: 'Next backup', cell: ({ nextAt }) => nextAt !== null && <RelativeTime at={nextAt} isDeadline /> },
   hosts.some(({ offSite }) => offSite) && { header: 'Last upload', cell: ({ offSite }) => renderFollowUp(offSite) },

@@ -3,6 +3,7 @@
 import { planDeletion } from '@quorate/core/cluster-backups/snapshots/plan-deletion';
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { formatList, formatPlural } from '../../lib/format';
+import { listRemainingCopies } from './snapshot-labels';
 
 export type DeletionDescription = {
   readonly consequences: readonly string[];
@@ -25,7 +26,9 @@ export const describeDeletion = (snapshot: Snapshot, knownSnapshots: readonly Sn
   const remaining = all.filter(
     ({ name, state, isOfThisCluster }) => name !== snapshot.name && state === 'verified' && isOfThisCluster,
   );
-  const offlineReplicas = snapshot.copies.filter(({ isReachable }) => !isReachable).map(({ replica }) => replica);
+  const offlineReplicas = listRemainingCopies(snapshot)
+    .filter(({ isReachable }) => !isReachable)
+    .map(({ replica }) => replica);
   const force = rejection !== null;
   return {
     consequences: [

@@ -30,7 +30,8 @@ export const SnapshotCopies = ({ copies }: { readonly copies: readonly Copy[] })
   </ul>
 );
 
-const describeCopyOrigin = ({ replica, copiedFrom, isReachable }: Copy): string => {
+const describeCopyOrigin = ({ replica, copiedFrom, isReachable, isReplicaRemoved }: Copy): string => {
+  if (isReplicaRemoved) return 'The host was removed from the cluster, so this copy no longer counts.';
   if (isOffSite(replica))
     return `Uploaded by ${copiedFrom ?? 'a host'} after verification. The size and checksum were checked after the upload.${isReachable ? '' : ' This object store is no longer configured on any host.'}`;
   return `${copiedFrom === null ? 'Created or imported on this host.' : `Copied from ${copiedFrom}.`}${isReachable ? '' : ' The host is offline, so this copy is unavailable.'}`;

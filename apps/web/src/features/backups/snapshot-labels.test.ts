@@ -12,6 +12,11 @@ describe('describeSnapshotState', () => {
     ).toBe('1 of 2 copies passed a test restore');
   });
 
+  it('does not count the copy of a removed host', () => {
+    const copies = [createCopy('r1'), createCopy('r2', { isReplicaRemoved: true }, 'pending')];
+    expect(describeSnapshotState(createSnapshot(AT, { copies }))).toBe('passed a test restore');
+  });
+
   it('returns the detail of the failed check', () => {
     expect(describeSnapshotState(createSnapshot(AT, { state: 'failed' }))).toBe(
       'the last 32 bytes are not the hash of the rest',

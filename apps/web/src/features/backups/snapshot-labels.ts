@@ -42,16 +42,22 @@ export const checkOutcomeStyles = {
 
 /** Explains a backup's verification state in a phrase that is short enough for a list row. */
 export const describeSnapshotState = (snapshot: Pick<Snapshot, 'state' | 'copies'>): string => {
+  const copies = listRemainingCopies(snapshot);
   if (snapshot.state === 'verified') {
-    const count = snapshot.copies.filter(({ verification }) => verification.state === 'verified').length;
-    return count === snapshot.copies.length
+    const count = copies.filter(({ verification }) => verification.state === 'verified').length;
+    return count === copies.length
       ? 'passed a test restore'
-      : `${count} of ${snapshot.copies.length} copies passed a test restore`;
+      : `${count} of ${copies.length} copies passed a test restore`;
   }
-  if (snapshot.copies.every(({ isReachable }) => !isReachable)) return 'all hosts with a copy are offline';
+  if (copies.length === 0) return 'all hosts with a copy were removed';
+  if (copies.every(({ isReachable }) => !isReachable)) return 'all hosts with a copy are offline';
   if (snapshot.state === 'pending') return 'the backup is waiting for a test restore';
   const failed = snapshot.copies
     .flatMap(({ verification }) => verification.checks)
     .find(({ outcome }) => outcome === 'failed');
   return failed === undefined ? 'one of the backup checks did not pass' : failed.detail;
 };
+
+/** Returns the copies that the cluster still has. The server also lists those of removed hosts. */
+export const listRemainingCopies = ({ copies }: Pick<Snapshot, 'copies'>): Copy[] =>
+  copies.filter(({ isReplicaRemoved }) => !isReplicaRemoved);

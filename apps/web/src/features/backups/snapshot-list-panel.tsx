@@ -22,7 +22,13 @@ import { StatusLabel } from '../../ui/status-label';
 import { VirtualList } from '../../ui/virtual-list';
 import { invalidateBackups } from './backup-queries';
 import { hasSnapshotFilter, matchesFilter, NO_SNAPSHOT_FILTER, type SnapshotFilter } from './snapshot-filter';
-import { describeSnapshotState, originLabels, SNAPSHOT_STATES, stateStyles } from './snapshot-labels';
+import {
+  describeSnapshotState,
+  listRemainingCopies,
+  originLabels,
+  SNAPSHOT_STATES,
+  stateStyles,
+} from './snapshot-labels';
 import { TakeSnapshotButton } from './take-snapshot-button';
 import { type Snapshots, useSnapshots } from './use-snapshots';
 
@@ -175,14 +181,15 @@ const ListBody = ({ list, matchingSnapshots, selection, isFiltered: hasFilter, o
 
 /** One line of the list of cluster backups. Clicking anywhere in the row opens the details. */
 const SnapshotRow = ({ snapshot, onOpen }: SnapshotRowProps) => {
-  const { name, state, copies, origin, isOfThisCluster, isFromEarlierGeneration } = snapshot;
+  const { name, state, origin, isOfThisCluster, isFromEarlierGeneration } = snapshot;
   const { tone, label } = stateStyles[state];
   const canBrowse = roleAllows(usePageContext().currentUser.role, 'operator');
   const foreignText = isFromEarlierGeneration ? 'created before a restore' : 'from another cluster';
+  const locations = listRemainingCopies(snapshot).map(({ replica }) => replica);
   const details = [
     tone !== 'ok' && describeSnapshotState(snapshot),
     !isOfThisCluster && foreignText,
-    `on ${formatList(copies.map(({ replica }) => replica))}`,
+    locations.length > 0 && `on ${formatList(locations)}`,
     originLabels[origin],
   ];
   return (

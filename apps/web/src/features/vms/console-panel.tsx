@@ -3,6 +3,7 @@
 import { canManageProject } from '@quorate/core/access/project-access';
 import type { VmConsoleInput } from '@quorate/core/api/vm-console';
 import type { Vm } from '@quorate/core/api/vms';
+import { isOff, isUnreported } from '@quorate/core/descriptions/blocked-operations';
 import { describeRunningJob } from '@quorate/core/tasks/job-titles';
 import { KeyRound, Maximize, SquareArrowOutUpRight } from 'lucide-react';
 import { type ComponentProps, type KeyboardEvent, type ReactNode, Suspense, useRef, useState } from 'react';
@@ -22,7 +23,6 @@ import { Panel } from '../../ui/panel';
 import { Segmented } from '../../ui/segmented';
 import { StatusLabel } from '../../ui/status-label';
 import type { CreatedVm } from './create-vm-page';
-import { isOff, isUnreported } from './describe-vm';
 import type { SerialConsole } from './serial-console';
 import type { ConsoleConnection } from './use-console';
 import type { VncConsole, VncConsoleHandle } from './vnc-console';

@@ -1,5 +1,6 @@
 /** The actions on a VM, shared by the list of VMs and the page of one VM. */
 import type { Vm } from '@quorate/core/api/vms';
+import { getBlockedReason, isOff } from '@quorate/core/descriptions/blocked-operations';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import {
   Archive,
@@ -43,7 +44,6 @@ import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { CreateBackupDialog } from './backups/backup-dialogs';
 import { CloudInitDialog } from './cloud-init-dialog';
-import { getBlockedReason, isOff } from './describe-vm';
 import { MigrateDialog } from './migrate-dialog';
 import { SaveImageDialog } from './save-image-dialog';
 import { CloneDialog, DeleteDialog, ResizeDiskDialog, SnapshotDialog } from './vm-dialogs';

@@ -1,8 +1,10 @@
 // The actions on the selected VMs of the list.
 
 import { canManageProject } from '@quorate/core/access/project-access';
+import { PlanVmActionInputSchema, type VmAction } from '@quorate/core/api/vm-plans';
 import type { Vm } from '@quorate/core/api/vms';
 import { ComputeNameSchema } from '@quorate/core/vms/vm';
+import { keepPreviousData, skipToken, useQuery } from '@tanstack/react-query';
 import {
   Archive,
   ArrowRightLeft,
@@ -17,22 +19,23 @@ import {
 } from 'lucide-react';
 import { useState } from 'react';
 import type { BulkAction } from '../../components/bulk/bulk-action';
-import { BulkDialog } from '../../components/bulk/bulk-dialog';
+import { BulkDialog, ItemList } from '../../components/bulk/bulk-dialog';
 import type { Selection } from '../../components/bulk/selection';
+import { ReadFailure } from '../../components/failure-notice';
 import { toLabels, validateLabelText } from '../../components/form/label-draft';
 import { usePageContext } from '../../components/page-context';
 import { ProtectDialog } from '../../components/protect-dialog';
-import { type ApiClient, useApi } from '../../lib/api-context';
+import { type ApiClient, useApi, useTRPC } from '../../lib/api-context';
 import { useRefreshCompute } from '../../lib/compute-queries';
-import { capitalizeSentence, formatCount } from '../../lib/format';
+import { capitalizeSentence, formatCount, formatPlural } from '../../lib/format';
 import { useRoles } from '../../lib/project-context';
 import { getFullName } from '../../lib/resources';
 import type { IdempotencyOptions } from '../../lib/use-api-mutation';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { TextField } from '../../ui/text-field';
-import { getBlockedReason, type VmOperation } from './describe-vm';
 import { findUnusedName } from './vm-draft';
+import { describeRejection } from './vm-plan';
 
 /** A text that the user enters once for all VMs. `validate` returns null if the text is valid. */
 type Field = {
@@ -44,8 +47,8 @@ type Field = {
 
 type VmBulkAction = Pick<BulkAction<Vm>, 'consequence' | 'done' | 'icon' | 'isHarmless' | 'verb'> & {
   readonly word?: string;
-  /** The action skips a VM on which this operation is not possible. */
-  readonly operation?: VmOperation;
+  /** The action that the server plans. The dialog leaves out the VMs on which it is not possible. */
+  readonly planned?: VmAction['type'];
   readonly field?: Field;
   readonly run: (
     api: ApiClient,
@@ -75,6 +78,7 @@ const toLabelChanges = (text: string): Record<string, string | null> =>
   );
 
 const NOT_POSSIBLE = 'This is not possible for any selected VM.';
+const NO_ROLE = "You do not have the developer role in this VM's project.";
 /** The first actions are buttons, and the others are in the menu. */
 const BUTTON_COUNT = 2;
 const ACTIONS: readonly VmBulkAction[] = [
@@ -84,7 +88,7 @@ const ACTIONS: readonly VmBulkAction[] = [
     icon: Play,
     consequence: 'Each VM is started on its host.',
     isHarmless: true,
-    operation: 'start',
+    planned: 'start',
     run: (api, { name }, idempotency) => api.vms.start.mutate({ name }, idempotency),
   },
   {
@@ -92,7 +96,7 @@ const ACTIONS: readonly VmBulkAction[] = [
     done: 'shutting down',
     icon: Power,
     consequence: 'A VM that does not shut down within two minutes keeps running.',
-    operation: 'shutdown',
+    planned: 'shutdown',
     run: (api, { name }, idempotency) => api.vms.stop.mutate({ name }, idempotency),
   },
   {
@@ -100,7 +104,7 @@ const ACTIONS: readonly VmBulkAction[] = [
     done: 'rebooting',
     icon: RotateCw,
     consequence: 'The VMs reboot concurrently, and apply their pending changes.',
-    operation: 'reboot',
+    planned: 'reboot',
     run: (api, { name }, idempotency) => api.vms.reboot.mutate({ name }, idempotency),
   },
   {
@@ -108,7 +112,7 @@ const ACTIONS: readonly VmBulkAction[] = [
     done: 'powering off',
     icon: PowerOff,
     consequence: 'Each VM stops immediately. Data that a guest has not written to its disks is lost.',
-    operation: 'stop',
+    planned: 'stop',
     run: (api, { name }, idempotency) => api.vms.stop.mutate({ name, force: true }, idempotency),
   },
   {
@@ -117,7 +121,7 @@ const ACTIONS: readonly VmBulkAction[] = [
     icon: Camera,
     consequence: 'Each snapshot contains the disks, and not the memory.',
     isHarmless: true,
-    operation: 'snapshot',
+    planned: 'snapshot',
     field: {
       label: 'Snapshot name',
       suggest: (vms) =>
@@ -135,7 +139,7 @@ const ACTIONS: readonly VmBulkAction[] = [
     icon: Archive,
     consequence: 'Each VM is backed up to the default destination.',
     isHarmless: true,
-    operation: 'snapshot',
+    planned: 'backup',
     run: (api, { name }, idempotency) => api.vmBackups.create.mutate({ vm: name }, idempotency),
   },
   {
@@ -157,16 +161,16 @@ const ACTIONS: readonly VmBulkAction[] = [
     done: 'migrating',
     icon: ArrowRightLeft,
     consequence: 'Each VM is migrated to the best other host. A running VM that would need downtime is not migrated.',
-    operation: 'migrate',
+    planned: 'migrate',
     run: (api, { name }, idempotency) => api.vms.migrate.mutate({ name }, idempotency),
   },
   {
     verb: 'Delete',
     done: 'being deleted',
     icon: Trash2,
-    consequence: 'Each VM is powered off and permanently deleted, with its disks and snapshots. Its backups are kept.',
+    consequence: 'This cannot be undone. The backups of the VMs are kept.',
     word: 'delete',
-    operation: 'delete',
+    planned: 'delete',
     run: (api, { name, id }, idempotency) =>
       api.vms.delete.mutate({ name, confirm: name, expectedId: id }, idempotency),
   },
@@ -182,16 +186,15 @@ export const VmBulkActions = ({ selection }: { readonly selection: Selection<Vm>
   const [request, setRequest] = useState<Request | null>(null);
   const [protectedNames, setProtectedNames] = useState<readonly string[] | null>(null);
   const manageable = selection.selected.filter(({ metadata }) => canManageProject(roles, metadata.project));
-  const offered = ACTIONS.filter(({ operation }) => roles.role !== 'member' || operation !== 'migrate');
+  const offered = ACTIONS.filter(({ planned }) => roles.role !== 'member' || planned !== 'migrate');
   const items = offered.map((action) => {
-    const { verb, icon, operation } = action;
-    const vms = manageable.filter((vm) => operation === undefined || getBlockedReason(vm, operation) === null);
+    const { verb, icon, planned } = action;
     return {
       label: `${verb}…`,
       icon,
-      isDanger: operation === 'delete',
-      disabledReason: disabledReason ?? (vms.length === 0 ? NOT_POSSIBLE : null),
-      onSelect: () => setRequest({ action, vms }),
+      isDanger: planned === 'delete',
+      disabledReason: disabledReason ?? (manageable.length === 0 ? NOT_POSSIBLE : null),
+      onSelect: () => setRequest({ action, vms: selection.selected }),
     };
   });
   return (
@@ -223,7 +226,27 @@ export const VmBulkActions = ({ selection }: { readonly selection: Selection<Vm>
 
 type DialogProps = Request & { readonly selection: Selection<Vm>; readonly onClose: () => void };
 
-const VmBulkDialog = ({ action: { field, run, word, ...action }, vms, selection, onClose }: DialogProps) => {
+/** Returns the selected VMs to which an action applies, and a line for each of them and for each VM that is left out. */
+const useBulkPlan = (vms: readonly Vm[], action: object | null, isStarted: boolean) => {
+  const roles = useRoles();
+  const names = vms.filter(({ metadata }) => canManageProject(roles, metadata.project)).map(getFullName);
+  const input = PlanVmActionInputSchema.safeParse({ names, action }).data;
+  // The list must not change while the user confirms it, so the plan is not followed.
+  const options = { enabled: !isStarted, staleTime: Number.POSITIVE_INFINITY, gcTime: 0, retry: false };
+  const query = useQuery(
+    useTRPC().vms.planAction.queryOptions(input ?? skipToken, { ...options, placeholderData: keepPreviousData }),
+  );
+  const rows = vms.map((vm) => {
+    const name = getFullName(vm);
+    const { rejection, effects } = query.data?.vms.find((plan) => plan.name === name) ?? {};
+    const error = names.includes(name) ? rejection && describeRejection(rejection) : NO_ROLE;
+    return { vm, key: name, name, detail: effects?.join(' '), error: error ?? undefined };
+  });
+  const included = rows.filter(({ error }) => error === undefined);
+  return { query, included, leftOut: rows.filter((row) => !included.includes(row)) };
+};
+
+const VmBulkDialog = ({ action: { field, run, word, planned, ...action }, vms, selection, onClose }: DialogProps) => {
   const api = useApi();
   const refresh = useRefreshCompute();
   const disabledReason = usePageContext().disabledReasonFor('developer');
@@ -231,6 +254,23 @@ const VmBulkDialog = ({ action: { field, run, word, ...action }, vms, selection,
   const text = entered.trim();
   const problem = field?.validate(text) ?? null;
   const error = problem && capitalizeSentence(problem);
+  const [isStarted, setIsStarted] = useState(false);
+  const plannedAction = planned ? { type: planned, ...(planned === 'snapshot' && { snapshot: text }) } : null;
+  const { query, included, leftOut } = useBulkPlan(vms, plannedAction, isStarted);
+  const planReason = query.isFetching ? 'The preview is loading.' : included.length === 0 ? NOT_POSSIBLE : null;
+  const content = (
+    <>
+      <ReadFailure error={query.error} subject="The preview" />
+      {included.length > 0 && <ItemList label="Selected items" rows={included} />}
+      {leftOut.length > 0 && (
+        <>
+          <h3 className="font-semibold">Left out</h3>
+          <ItemList label="Left out" rows={leftOut} />
+        </>
+      )}
+    </>
+  );
+  const count = `${leftOut.length > 0 ? `${included.length} of ` : ''}${formatPlural(vms.length, 'VM')}`;
   return (
     <BulkDialog
       action={{
@@ -238,11 +278,13 @@ const VmBulkDialog = ({ action: { field, run, word, ...action }, vms, selection,
         word: word ?? null,
         run: ({ metadata: { fullName: name, id } }, idempotency) => run(api, { name, id, text }, idempotency),
       }}
-      items={vms}
+      items={included.map(({ vm }) => vm)}
+      preview={{ title: `${action.verb} ${count}?`, content }}
       noun="VM"
       getKey={selection.getKey}
       getName={getFullName}
-      disabledReason={disabledReason ?? error}
+      disabledReason={disabledReason ?? error ?? planReason}
+      onStart={() => setIsStarted(true)}
       onSettled={() => {
         selection.clear();
         refresh();

@@ -1,4 +1,5 @@
 import { UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
+import { getBlockedReason, isOff } from '@quorate/core/descriptions/blocked-operations';
 import { PASSTHROUGH_LIMITS } from '@quorate/core/placement/device-assignment';
 import { Plus, Unplug } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
@@ -13,7 +14,6 @@ import { toNameOption, toUpdateInput } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
-import { getBlockedReason, isOff } from './describe-vm';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
 type Option = { readonly value: string; readonly label: string };

@@ -2,7 +2,8 @@
 
 import type { Vm } from '@quorate/core/api/vms';
 import { CloneVmInputSchema, ResizeVmInputSchema } from '@quorate/core/api/vms';
-import { describeDisksWithoutBackup, listVmDisks } from '@quorate/core/descriptions/vm-disks';
+import { isOff } from '@quorate/core/descriptions/blocked-operations';
+import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { toFullName } from '@quorate/core/resources/names';
 import { ComputeNameSchema } from '@quorate/core/vms/vm';
 import { Camera, Copy, HardDrive, Trash2 } from 'lucide-react';
@@ -16,11 +17,11 @@ import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
-import { formatBytes, formatPlural } from '../../lib/format';
+import { formatBytes } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { CopyFields } from './copy-fields';
-import { isOff } from './describe-vm';
 import { DISK_MESSAGE, findUnusedName, GIB, gibToBytes } from './vm-draft';
+import { useVmPlan } from './vm-plan';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
 
@@ -33,6 +34,7 @@ export const CloneDialog = ({ vm, onClose }: Props) => {
     defaultValues: { as: `${vm.metadata.name.slice(0, 35)}-copy`, start: false, isolated: true },
     toInput: (options) => ({ name, ...options }),
   });
+  const plan = useVmPlan(vm, { type: 'clone', ...values });
   const clone = useComputeMutation({
     run: api.vms.clone.mutate,
     onSuccess: (_task, { as }) => navigate(vmPagePath(toFullName(as, vm.metadata.project))),
@@ -44,22 +46,18 @@ export const CloneDialog = ({ vm, onClose }: Props) => {
       description="The clone gets copies of the disks, and new MAC and IP addresses."
       verb="Clone"
       icon={Copy}
+      disabledReason={plan.disabledReason}
       mutation={clone}
       errorTitle="Failed to clone the VM"
       onSubmit={(input) => clone.mutate(input)}
       onClose={onClose}
     >
       <NameField control={control} name="as" label="Name of the new VM" />
-      <CopyFields
-        name={toFullName(values.as, vm.metadata.project)}
-        project={vm.metadata.project}
-        originalName={name}
-        labels={vm.metadata.labels}
-        networks={vm.status.nics.map(({ network }) => network)}
-      />
+      <CopyFields />
       <FormCheckbox control={control} name="start">
         Start the new VM
       </FormCheckbox>
+      {plan.content}
     </FormDialog>
   );
 };
@@ -67,7 +65,7 @@ export const CloneDialog = ({ vm, onClose }: Props) => {
 /** Confirms the deletion of a VM. If the VM's own page is open, the dialog then returns to the list of VMs. */
 export const DeleteDialog = ({ vm, onClose }: Props) => {
   const name = vm.metadata.fullName;
-  const { disks, snapshots } = vm.status;
+  const plan = useVmPlan(vm, { type: 'delete' });
   const [expectedId] = useState(vm.metadata.id);
   return (
     <ConfirmDialog
@@ -76,6 +74,7 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
       verb="Delete VM"
       icon={Trash2}
       rule="developer"
+      disabledReason={plan.disabledReason}
       request={(api) => api.vms.delete.mutate}
       input={{ name, confirm: name, expectedId }}
       refresh="compute"
@@ -86,12 +85,8 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
       }}
       onClose={onClose}
     >
-      <p>
-        {!isOff(vm) && 'If the VM is running, it will be powered off before it is deleted. '}
-        This permanently deletes the VM, including {formatPlural(disks.length, 'disk')}
-        {snapshots.length > 0 && ` and ${formatPlural(snapshots.length, 'snapshot')}`}. Backups of the VM are kept.{' '}
-        {describeDisksWithoutBackup(vm)}
-      </p>
+      <p>This cannot be undone. Backups of the VM are kept.</p>
+      {plan.content}
     </ConfirmDialog>
   );
 };
@@ -144,7 +139,7 @@ export const ResizeDiskDialog = ({ vm, disk = 0, onClose }: Props & { readonly d
 export const SnapshotDialog = ({ vm, onClose }: Props) => {
   const api = useApi();
   const existingNames = vm.status.snapshots.map(({ name }) => name);
-  const { form, control } = useApiForm({
+  const { form, control, values } = useApiForm({
     schema: z.object({ snapshot: ComputeNameSchema, memory: z.boolean() }),
     defaultValues: { snapshot: findUnusedName('snapshot', existingNames), memory: false },
     check: ({ snapshot }) => ({
@@ -154,6 +149,9 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
     }),
     toInput: ({ snapshot, memory }) => ({ snapshot, memory: memory && !isOff(vm) }),
   });
+  const action = { type: 'snapshot', snapshot: values.snapshot, memory: values.memory && !isOff(vm) } as const;
+  // A taken name is reported at its field.
+  const plan = useVmPlan(vm, existingNames.includes(values.snapshot) ? null : action);
   const create = useComputeMutation({
     run: (options: { readonly snapshot: string; readonly memory: boolean }, idempotency) =>
       api.vms.snapshot.mutate({ name: vm.metadata.fullName, ...options }, idempotency),
@@ -165,13 +163,13 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
       title={`Create a snapshot of ${vm.metadata.fullName}`}
       verb="Create"
       icon={Camera}
+      disabledReason={plan.disabledReason}
       mutation={create}
       errorTitle="Failed to create the snapshot"
       onSubmit={(options) => create.mutate(options)}
       onClose={onClose}
     >
       <NameField control={control} name="snapshot" />
-      {vm.spec.devices && <p>The VM has devices of its host, so neither their data nor its memory can be included.</p>}
       {!isOff(vm) && !vm.spec.devices && (
         <FormCheckbox control={control} name="memory">
           Include the memory
@@ -180,6 +178,7 @@ export const SnapshotDialog = ({ vm, onClose }: Props) => {
           </span>
         </FormCheckbox>
       )}
+      {plan.content}
     </FormDialog>
   );
 };

@@ -1,5 +1,6 @@
 /** The panels for disks and CD drives on the Hardware tab of a VM. */
 import type { Vm } from '@quorate/core/api/vms';
+import { getBlockedReason, type VmOperation } from '@quorate/core/descriptions/blocked-operations';
 import {
   describeDiskHardware,
   describeDiskLimits,
@@ -17,7 +18,6 @@ import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
-import { getBlockedReason, type VmOperation } from './describe-vm';
 import { ResizeDiskDialog } from './vm-dialogs';
 import {
   AddDiskDialog,

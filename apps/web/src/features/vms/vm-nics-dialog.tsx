@@ -1,4 +1,5 @@
 import { UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
+import { getBlockedReason } from '@quorate/core/descriptions/blocked-operations';
 import { Pencil, Save } from 'lucide-react';
 import { useState } from 'react';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -8,7 +9,6 @@ import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { toPatchInput, toUpdateInput } from '../../lib/resources';
 import { Button } from '../../ui/button';
-import { getBlockedReason } from './describe-vm';
 import { toNicDrafts, toNicRequests, validateNics } from './vm-draft';
 import { NicFields } from './vm-fields';
 

@@ -1,5 +1,6 @@
 import type { NodeVerdict } from '@quorate/core/api/placement';
 import { type UpdateVmInput, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
+import { getBlockedReason } from '@quorate/core/descriptions/blocked-operations';
 import { listPlacementRules, mergePlacementRules } from '@quorate/core/vms/placement-rules';
 import { useQuery } from '@tanstack/react-query';
 import { Pencil, Save } from 'lucide-react';
@@ -22,7 +23,6 @@ import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { StatusLabel } from '../../ui/status-label';
 import { PLACEMENT_RULES } from './create-vm-sections';
-import { getBlockedReason } from './describe-vm';
 
 const VERDICT_TONES = { chosen: 'ok', suitable: 'info', rejected: 'neutral' } as const;
 

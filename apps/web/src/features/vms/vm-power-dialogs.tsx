@@ -9,6 +9,7 @@ import { FormDialog } from '../../components/form/form-dialog';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
+import { useVmPlan } from './vm-plan';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
 
@@ -65,6 +66,7 @@ export const RebootDialog = ({ vm, onClose }: Props) => {
     defaultValues: { wait: '2m' as Timeout },
     toInput: ({ wait }) => ({ name, wait }),
   });
+  const plan = useVmPlan(vm, { type: 'reboot' });
   const reboot = useComputeMutation({
     run: (timeout: Timeout, idempotency) => api.vms.reboot.mutate({ name, wait: timeout }, idempotency),
     onSuccess: onClose,
@@ -76,12 +78,14 @@ export const RebootDialog = ({ vm, onClose }: Props) => {
       description="Pending changes are applied. If the guest does not shut down in time, the VM keeps running."
       verb="Reboot"
       icon={RotateCw}
+      disabledReason={plan.disabledReason}
       mutation={reboot}
       errorTitle="Failed to reboot the VM"
       onSubmit={({ wait }) => reboot.mutate(wait)}
       onClose={onClose}
     >
       <FormSelect control={control} name="wait" label="Timeout" options={TIMEOUT_OPTIONS} />
+      {plan.content}
     </FormDialog>
   );
 };

@@ -1,6 +1,7 @@
 // The Hardware and Snapshots tabs on the page of a VM.
 
 import type { Vm } from '@quorate/core/api/vms';
+import { getBlockedReason } from '@quorate/core/descriptions/blocked-operations';
 import { listNicAddresses } from '@quorate/core/vms/guest-addresses';
 import { describeDataPath } from '@quorate/core/vms/nic-queues';
 import { MAX_NICS, type VmSnapshot } from '@quorate/core/vms/vm';
@@ -20,11 +21,11 @@ import { type Column, DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
-import { getBlockedReason } from './describe-vm';
 import { VmDevicesPanel } from './vm-devices-panel';
 import { SnapshotDialog } from './vm-dialogs';
 import { CdDrivesPanel, DisksPanel } from './vm-disks-panel';
 import { EditNicsButton } from './vm-nics-dialog';
+import { useVmPlan } from './vm-plan';
 import { ActionButton, PendingValue, SizeFacts, type VmPanelProps } from './vm-values';
 
 type Nic = Vm['status']['nics'][number];
@@ -269,7 +270,7 @@ const SnapshotActionDialog = ({
   const name = vm.metadata.fullName;
   const [expectedId] = useState(vm.metadata.id);
   const isRevert = action === 'revert';
-  const withMemory = vm.spec.devices ? 'boots, because it has devices now' : 'resumes from the saved memory state';
+  const plan = useVmPlan(vm, isRevert ? { type: 'revert', snapshot: snapshot.name } : null);
   return (
     <ConfirmDialog
       title={isRevert ? `Revert ${name} to snapshot ${snapshot.name}?` : `Delete snapshot ${snapshot.name}?`}
@@ -277,6 +278,7 @@ const SnapshotActionDialog = ({
       verb={isRevert ? 'Revert' : 'Delete snapshot'}
       icon={isRevert ? Undo2 : Trash2}
       rule="developer"
+      disabledReason={plan.disabledReason}
       request={(api) => api.vms[action].mutate}
       input={{ name, snapshot: snapshot.name, expectedId }}
       refresh="compute"
@@ -285,9 +287,10 @@ const SnapshotActionDialog = ({
     >
       <p>
         {isRevert
-          ? `All changes made since this snapshot are lost, unless another snapshot contains them. After the revert, the VM ${snapshot.hasMemory ? withMemory : 'is stopped'}. Disks that were added since the snapshot become unused and keep their data.`
+          ? 'All changes made since this snapshot are lost, unless another snapshot contains them.'
           : "The VM's current state does not change, but you can no longer revert to this snapshot."}
       </p>
+      {plan.content}
     </ConfirmDialog>
   );
 };

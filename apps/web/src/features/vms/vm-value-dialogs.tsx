@@ -1,6 +1,7 @@
 // The dialogs that change one value, or a few related values, from where a VM's page shows them.
 
 import { type UpdateVmInput, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
+import { isOff } from '@quorate/core/descriptions/blocked-operations';
 import { toFullName } from '@quorate/core/resources/names';
 import { toBytes, toSize } from '@quorate/core/resources/size';
 import { Plus, Save, ShieldCheck, ShieldOff } from 'lucide-react';
@@ -16,9 +17,10 @@ import { usePageContext } from '../../components/page-context';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNetworks, usePools } from '../../lib/compute-queries';
 import { findResource, getFullName } from '../../lib/resources';
-import { describeFencing, isOff } from './describe-vm';
+import { describeFencing } from './describe-vm';
 import { MEMORY_MESSAGE, MIB, toSettingDrafts, toSettingRequests } from './vm-draft';
 import { CpuWarning, SizeFields } from './vm-fields';
+import { useVmPlan } from './vm-plan';
 import { SettingFields } from './vm-setting-fields';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
@@ -106,6 +108,7 @@ export const HaDialog = ({ vm, onClose }: Props) => {
   const name = vm.metadata.fullName;
   const [ha] = useState(!vm.spec.ha);
   const pool = findResource(usePools().data?.items, vm.status.disks[0]?.pool);
+  const plan = useVmPlan(vm, ha ? { type: 'enable-ha' } : null);
   const verb = ha ? 'Enable' : 'Disable';
   return (
     <ConfirmDialog
@@ -114,6 +117,7 @@ export const HaDialog = ({ vm, onClose }: Props) => {
       icon={ha ? ShieldCheck : ShieldOff}
       variant={ha ? 'primary' : 'danger'}
       rule="developer"
+      disabledReason={plan.disabledReason}
       request={(api) => api.vms.update.mutate}
       input={{ name, spec: { ha } }}
       refresh="compute"
@@ -122,9 +126,10 @@ export const HaDialog = ({ vm, onClose }: Props) => {
     >
       <p>
         {ha
-          ? `If its host fails, the VM is restarted on another host. ${describeFencing(pool)}`
+          ? `If its host fails, the VM is restarted on another host. ${pool?.spec.shared ? describeFencing(pool) : ''}`
           : 'If its host fails, the VM stays down until the host is back.'}
       </p>
+      {plan.content}
     </ConfirmDialog>
   );
 };

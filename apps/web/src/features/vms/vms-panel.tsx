@@ -148,10 +148,12 @@ const Pager = ({ list }: { readonly list: VmList }) => {
 const formatTotals = ({ used, quota }: ListVmsOutput, isFiltered: boolean): string => {
   const formatQuota = (limit: number, format: (value: number) => string = String): string =>
     limit === 0 || isFiltered ? '' : ` (quota ${format(limit)})`;
+  const formatDiskQuota = (limit: number): string =>
+    `${formatBytes(limit)}, of which disks and snapshots take ${formatBytes(used.diskBytes)}`;
   return [
     formatPlural(used.vms, 'VM') + (used.vms >= 0.9 * quota.vms ? formatQuota(quota.vms) : ''),
     formatPlural(used.cpus, 'vCPU') + formatQuota(quota.cpus),
     `${formatBytes(used.memoryBytes)} memory${formatQuota(quota.memoryBytes, formatBytes)}`,
-    `${formatBytes(used.diskBytes)} allocated to disks and snapshots${formatQuota(quota.diskBytes, formatBytes)}`,
+    `${formatBytes(used.allocatedDiskBytes ?? used.diskBytes)} allocated to disks${formatQuota(quota.diskBytes, formatDiskQuota)}`,
   ].join(' · ');
 };

@@ -277,7 +277,9 @@ describe('a VM with a device', () => {
 
   it('passes no device to a clone or a restored VM', async () => {
     let template: object = {};
-    const { name, create, settle, vms, readVm } = setUp({ backups: { getVmTemplate: async () => template } });
+    const { name, create, settle, vms, readVm } = setUp({
+      backups: { locateBackup: async () => ({}), getVmTemplate: async () => template },
+    });
     await name('gpu', { mappings: [on('n2'), on('n2', '0000:02:00.0')] });
     await create('a', { powerState: 'stopped' });
     await settle('a');

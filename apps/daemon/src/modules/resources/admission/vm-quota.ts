@@ -1,4 +1,5 @@
 /** The cluster-wide quota on the number of VMs and on their total CPUs, memory and disk space. */
+
 import type { ListVmsOutput } from '@quorate/core/api/vms';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError } from '@quorate/core/errors/app-error';
@@ -11,9 +12,11 @@ import {
   QUOTA_LABELS,
 } from '@quorate/core/projects/project-limits';
 import type { VmSpec } from '@quorate/core/vms/vm';
+import { getAllocatedDiskBytes } from '@quorate/core/vms/vm-disks';
 import type { VmRecord, VmsStore } from '../definitions/vm';
 
-type Amounts = ListVmsOutput['used'];
+type Amounts = ListVmsOutput['quota'];
+type UsedAmounts = Amounts & { allocatedDiskBytes: number };
 
 const SETTINGS = {
   vms: 'quota_count',
@@ -31,17 +34,19 @@ export const getRecordedUsage = ({ spec, task }: Pick<VmRecord, 'spec' | 'task'>
   return { ...usage, diskBytes: Math.max(usage.diskBytes, task.reservedDiskBytes ?? 0) };
 };
 
-/** Returns the resources that count toward the quota. */
-export const getUsedAmounts = (records: readonly VmRecord[]): Amounts =>
-  records.map(getRecordedUsage).reduce(addUsage, { ...NO_USAGE });
+/** Returns the resources that count toward the quota, and the allocated disk space. */
+export const getUsedAmounts = (records: readonly VmRecord[]): UsedAmounts => ({
+  ...records.map(getRecordedUsage).reduce(addUsage, NO_USAGE),
+  allocatedDiskBytes: records.reduce((sum, { spec }) => sum + getAllocatedDiskBytes(spec), 0),
+});
 
 /** Returns a function that returns `getUsedAmounts` for all cached VMs, from totals that follow each change. */
-export const trackUsedAmounts = (store: Pick<VmsStore, 'cache' | 'subscribe'>): (() => Amounts) => {
+export const trackUsedAmounts = (store: Pick<VmsStore, 'cache' | 'subscribe'>): (() => UsedAmounts) => {
   const totals = getUsedAmounts(store.cache.all().map(({ value }) => value));
   store.subscribe(({ before, after }) => {
     const removed = getUsedAmounts(before === undefined ? [] : [before.value]);
     const added = getUsedAmounts(after === undefined ? [] : [after.value]);
-    for (const resource of Object.keys(totals) as (keyof Amounts)[])
+    for (const resource of Object.keys(totals) as (keyof UsedAmounts)[])
       totals[resource] += added[resource] - removed[resource];
   });
   return () => ({ ...totals });

@@ -144,7 +144,7 @@ const start = async (state: 'running' | 'stopped', diesAt?: string): Promise<Rep
   const put = store().put({ v: 1, spec: SPEC, node: 'n1', desired: state, task: null });
   await server.client.txn({ compares: [], then: [put] }, { signal });
   await queues().change({ name: 'vms' }, signal);
-  const backups = { getVmTemplate: async () => TEMPLATE, restoreDisks };
+  const backups = { locateBackup: async () => ({}), getVmTemplate: async () => TEMPLATE, restoreDisks };
   const replica = startReplica(server.client, { nodes, backups, diesAt });
   await expect.poll(async () => (await replica.vms.get('web', signal)).status.state, POLL).toBe(state);
   return replica;
@@ -453,7 +453,7 @@ describe('a committed job after a quorum recovery', () => {
 describe('a restore as a new VM', () => {
   it('warns about a corrupt backup', async () => {
     const template = { ...TEMPLATE, damage: { at: '', reason: 'missing-data' } };
-    const backups = { getVmTemplate: async () => template, restoreDisks };
+    const backups = { locateBackup: async () => ({}), getVmTemplate: async () => template, restoreDisks };
     const replica = startReplica(server.client, { nodes, backups });
     const input = { id: 'backup', as: 'db', project: 'default', node: 'n1', newIdentity: false };
     const { jobId, warnings } = await replica.vms.restore({ ...input, start: false, copyFirst: true }, CONTEXT);

@@ -1,19 +1,24 @@
 /** Deletes a VM, for a `vm.delete` job, for a replacement, or to undo a creation. */
+
 import type { DeleteVmInput } from '@quorate/core/api/vms';
+import { describeDisksWithoutBackup } from '@quorate/core/descriptions/vm-disks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
+import { pluralize } from '@quorate/core/text/format';
 import { getKeptVolumes } from '@quorate/core/vm-backups/instant-restore';
 import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
 import { getOwnedVolumes, hasProcess } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
+import { getAllDisks } from '@quorate/core/vms/vm-disks';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
 import { commit } from '../../../platform/store/txn';
+import { mayBeRunning } from '../../resources/admission/usage';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
 import { hasLostItsNode, planOnAnotherNode } from '../ha/lost-node';
 import { markDeleted } from '../state/adopt-signed';
 import type { VmsDeps } from '../state/deps';
-import { toAuditedVm } from '../state/describe';
+import { toAuditedVm, toDiskStatus } from '../state/describe';
 import { requireClosedDisks } from '../state/disk-use';
 import { createOperationFactory, type Plan } from '../state/operation';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
@@ -39,6 +44,14 @@ export const planDeletion = async (
     ? planOnAnotherNode(deps, { record, memoryBytes: 0 }, signal)
     : { record };
 
+const describeDeletion = ({ spec }: VmRecord, isRunning: boolean): string[] => {
+  const disks = pluralize(getAllDisks(spec).length, 'disk');
+  const snapshots = spec.snapshots.length > 0 ? ` and ${pluralize(spec.snapshots.length, 'snapshot')}` : '';
+  const excluded = describeDisksWithoutBackup({ status: toDiskStatus(spec, null) });
+  const deletion = `The VM is ${isRunning ? 'powered off and ' : ''}deleted with ${disks}${snapshots}.`;
+  return excluded === null ? [deletion] : [deletion, excluded];
+};
+
 export const createDeleteOperation = (deps: VmsDeps) => {
   const defineOperation = createOperationFactory(deps);
   const startDeletion = defineOperation('vm.delete', async (found, { name, confirm }: DeleteVmInput, signal) => {
@@ -50,9 +63,12 @@ export const createDeleteOperation = (deps: VmsDeps) => {
       });
     const plan = await planDeletion(deps, found, signal);
     const consequences = await listDeletionConsequences(deps, name, signal);
-    return { ...plan, effects: { consequences }, audited: { before: toAuditedVm(found), after: null } };
+    const notes = describeDeletion(found, mayBeRunning(found, deps.store.cache));
+    return { ...plan, effects: { consequences, notes }, audited: { before: toAuditedVm(found), after: null } };
   });
   return {
+    /** Omits the check of `delete` that can store a status, so it suits a dry run. */
+    startDeletion,
     listDeletionConsequences: (name: string, signal: AbortSignal) => listDeletionConsequences(deps, name, signal),
     delete: async (input: DeleteVmInput, context: RequestContext) => {
       const { name } = input;

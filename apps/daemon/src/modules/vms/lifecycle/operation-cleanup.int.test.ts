@@ -198,7 +198,7 @@ describe('an in-place restore', () => {
     const { id } = await recordVm('stopped');
     const contents = { disks: [{ virtualBytes: 2 ** 20 }], devices: { disks: [{}] }, firmwareVolumes: [] };
     const template = { id, ...WEB, project: 'default', ...contents, savedDisks: [], settings: {} };
-    const backups = { getVmTemplate: async () => template, restoreDisks };
+    const backups = { locateBackup: async () => ({}), getVmTemplate: async () => template, restoreDisks };
     const replica = startReplica(server.client, { nodes: [n1], backups });
     const input = { id: 'backup', confirm: 'web', start: false, deleteSnapshots: false, copyFirst: true };
     return { replica, ...(await replica.vms.restoreInPlace(input, CONTEXT)) };

@@ -66,3 +66,23 @@ describe('a request to create a VM', () => {
     expect(node.vms.size).toBe(1);
   });
 });
+
+it.each([
+  { nodes: ['n1', 'n2'], soleNode: 'n1', expected: 'n2' },
+  { nodes: ['n1', 'n2'], soleNode: 'n2', expected: 'n1' },
+  { nodes: ['n1'], soleNode: 'n1', expected: 'n1' },
+])('restores a backup from $soleNode on $expected, among $nodes', async ({ nodes, soleNode, expected }) => {
+  const template = {
+    ...{ name: 'web', cpus: 1, memoryBytes: 2 ** 30, settings: {}, firmwareVolumes: [], networks: [] },
+    disks: [{ virtualBytes: 2 ** 20 }],
+    devices: { disks: [{}], nics: [], ha: false, pools: ['nas'], guest: {} },
+  };
+  const backups = {
+    locateBackup: async () => ({ soleNode }),
+    getVmTemplate: async () => template,
+    restoreDisks: async () => undefined,
+  };
+  const { vms } = startReplica(server.client, { nodes: nodes.map(fakeNode), backups });
+  const input = { id: 'backup', as: 'copy', project: 'default', start: false };
+  expect(await vms.restore(input, requestWithKey('a'))).toMatchObject({ node: expected });
+});

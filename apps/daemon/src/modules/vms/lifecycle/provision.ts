@@ -252,6 +252,7 @@ const planRestore = async (deps: VmsDeps, input: RestoreRequest, context: Reques
   const { id, as: name, project, start } = input;
   const cluster = await readPlacementState(deps, signal);
   const template = await deps.backups.getVmTemplate(id, signal);
+  const { soleNode } = await deps.backups.locateBackup(id, signal);
   const { cpus, memoryBytes, placement, labels, includesSeed, disks: backupDisks } = template;
   const limits = await readProjectLimits(deps, project, signal);
   const restored = await planRestoredVm(deps, { input, template, cluster, limits }, signal);
@@ -265,7 +266,8 @@ const planRestore = async (deps: VmsDeps, input: RestoreRequest, context: Reques
   const settings = { ...getVmSettings(template.settings), isolated, ...(restored.isCopy && { smbiosUuid: 'auto' }) };
   const capabilities = getRequiredCapabilities(settings);
   const sizes = backupDisks.map((disk, index) => ({ pool: diskPools[index] ?? pool, sizeBytes: disk.virtualBytes }));
-  const place = createNewVmPlacer(deps, { cluster, disks: sizes }, signal);
+  // One failure must not destroy both the VM and the backup.
+  const place = createNewVmPlacer(deps, { cluster, disks: sizes, avoidedNode: soleNode }, signal);
   const node = await place({ ...requirements, capabilities, isolated, memoryBytes: start ? memoryBytes : 0 }).catch(
     (error: unknown) => Promise.reject(explainPlacementError(error, input)),
   );
@@ -315,8 +317,11 @@ export const createNewVmSubmitter =
     const planTask = async (found: StoredVm | null): Promise<TaskPlan> => {
       requireNameFree(found);
       const planned = await plan();
+      // The advice on how to end the isolation applies only once the copy exists.
+      const notes = planned.warnings?.flatMap(({ code, message }) => (code === 'COPY_IS_ISOLATED' ? [] : message));
       // Failover must not start the VM before its disks exist.
-      return { ...planned, progress: planned.records[0].value.spec.ha ? { step: 'creating-disks' } : undefined };
+      const progress = planned.records[0].value.spec.ha ? ({ step: 'creating-disks' } as const) : undefined;
+      return { ...planned, progress, effects: { ...planned.effects, notes } };
     };
     await waitForFirstNode(deps, context.signal);
     const task = await startTask(deps, { ...target, plan: planTask }, context);

@@ -4,6 +4,7 @@ import type { Consequence } from '@quorate/core/api/consequences';
 import type { CreateVmSnapshotInput, VmSnapshotInput } from '@quorate/core/api/vms';
 import { vmStops } from '@quorate/core/consequences/vm-consequences';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { requireSameSize } from '@quorate/core/vms/guest-memory';
 import { nameDevices } from '@quorate/core/vms/passthrough';
 import { ComputeNameSchema, hasProcess, nameMemoryVolume, type VmSnapshot, type VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
@@ -29,6 +30,7 @@ import {
 import { reserveDiskSpace } from '../state/tasks';
 
 const MAX_SNAPSHOTS = 32;
+const RESUME_NOTE = 'The VM resumes from the saved memory. It boots instead if its host cannot load that memory.';
 
 export const createSnapshotOperations = (deps: VmsDeps) => {
   const defineOperation = createOperationFactory(deps);
@@ -56,35 +58,49 @@ export const createSnapshotOperations = (deps: VmsDeps) => {
           message: `the memory of VM ${spec.name} cannot be saved, because the VM has ${devices}`,
           hint: 'Create the snapshot without memory.',
         });
+      const warnings = warnAboutDevices(spec, `The snapshot does not contain any data on ${devices}.`);
       return {
         payload: { snapshot, hasMemory: memory },
         plannedSpec: withPlannedSnapshot(spec, snapshot, memory),
-        warnings: warnAboutDevices(spec, `The snapshot does not contain any data on ${devices}.`),
+        warnings,
+        effects: { notes: warnings.map(({ message }) => message) },
       };
     }),
     revert: defineOperation('vm.revert', async (record, { snapshot }: VmSnapshotInput, signal) => {
       const saved = requireSnapshot(record.spec, snapshot);
       const { hasMemory } = saved;
+      const devices = nameDevices(record.spec.devices);
+      // A VM with devices boots instead of loading the memory.
+      if (saved.memory !== undefined && devices === null) requireSameSize(record.spec, snapshot, saved.memory);
       if (hasMemory) {
         // A running VM already has its memory and its place, but the new process also needs the pools and the bridges.
         const ifRunning = { memoryBytes: 0, ignoresRules: true, acceptsOfflineNode: true };
         const requirements = { ...getRequirements(record.spec), ...(record.desired !== 'stopped' && ifRunning) };
         await (await readPlacementState(deps, signal)).place({ ...requirements, node: record.node });
       }
-      const devices = nameDevices(record.spec.devices);
       const boot = hasMemory
         ? ' The guest boots from its disks, because the saved memory does not fit that hardware.'
         : '';
       const warnings = warnAboutDevices(record.spec, `The revert does not change any data on ${devices}.${boot}`);
       const stops = !hasMemory && mayBeRunning(record, deps.store.cache) ? [vmStops(record.spec.name)] : [];
       const consequences = [...stops, ...listRevertedDisks(record.spec, saved)];
-      return { payload: { snapshot, hasMemory }, warnings, effects: { consequences } };
+      const notes = [
+        ...(hasMemory && devices === null ? [RESUME_NOTE] : []),
+        ...listNewerDisks(record.spec, saved),
+        ...warnings.map(({ message }) => message),
+      ];
+      return { payload: { snapshot, hasMemory }, warnings, effects: { consequences, notes } };
     }),
     deleteSnapshot: defineOperation('vm.delete-snapshot', ({ spec }, { snapshot }: VmSnapshotInput) => ({
       payload: { snapshot: requireSnapshot(spec, snapshot).name },
     })),
   };
 };
+
+const listNewerDisks = (spec: VmSpec, snapshot: VmSnapshot): string[] =>
+  getAttachedSlots(spec)
+    .filter((slot) => !getSnapshotSlots(snapshot).includes(slot))
+    .map((slot) => `Disk ${slot} is not in the snapshot. It becomes unused, and keeps its data.`);
 
 /** A user who has detached a disk expects it to keep its data. */
 const listRevertedDisks = (spec: VmSpec, snapshot: VmSnapshot): Consequence[] => {

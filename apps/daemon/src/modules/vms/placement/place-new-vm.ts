@@ -7,6 +7,8 @@ import type { PlacementState } from './placement-state';
 type NewVm = {
   readonly cluster: PlacementState;
   readonly disks: readonly { readonly pool: PoolLocation; readonly sizeBytes: number }[];
+  /** A node that is chosen only if no other node is suitable. */
+  readonly avoidedNode?: string | undefined;
 };
 
 /**
@@ -14,7 +16,7 @@ type NewVm = {
  * disks. If no such node is suitable, another node is chosen, and admission then reports the budget.
  */
 export const createNewVmPlacer =
-  (deps: VmsDeps, { cluster, disks }: NewVm, signal: AbortSignal): PlacementState['place'] =>
+  (deps: VmsDeps, { cluster, disks, avoidedNode }: NewVm, signal: AbortSignal): PlacementState['place'] =>
   async (requirements) => {
     if (requirements.node !== undefined) return cluster.place(requirements);
     const added = disks.map(({ pool, sizeBytes }, index) => ({
@@ -22,6 +24,10 @@ export const createNewVmPlacer =
       bytes: sizeBytes + (index === 0 ? VM_OVERHEAD_BYTES : 0),
     }));
     const excludedNodes = await listNodesWithoutShare(deps, { project: requirements.project, disks: added }, signal);
-    if (excludedNodes.length === 0) return cluster.place(requirements);
-    return cluster.place({ ...requirements, excludedNodes }).catch(() => cluster.place(requirements));
+    const placeWithShare = (): Promise<string> =>
+      excludedNodes.length === 0
+        ? cluster.place(requirements)
+        : cluster.place({ ...requirements, excludedNodes }).catch(() => cluster.place(requirements));
+    if (avoidedNode === undefined) return placeWithShare();
+    return cluster.place({ ...requirements, excludedNodes: [...excludedNodes, avoidedNode] }).catch(placeWithShare);
   };

@@ -60,6 +60,7 @@ export const createRestoreInPlaceOperations = (deps: VmsDeps) => ({
   /** Returns what a restore would change, and changes nothing. */
   planRestoreInPlace: async (id: string, signal: AbortSignal): Promise<RestoreInPlacePlan> => {
     const { record, template } = await findOriginal(deps, id, signal);
+    await requireRestorable(deps, { spec: record.spec, backup: id }, signal);
     const { changes, warnings: settingWarnings } = planRestoredSpec(record.spec, template, '');
     const warnings = [...settingWarnings, ...getDiskWarnings(record.spec, changes, template.savedDisks)];
     const snapshots = record.spec.snapshots.map(({ name }) => name);
@@ -109,7 +110,7 @@ export const createRestoreInPlaceHandler = (deps: VmsDeps, startVm: StartVm): Ta
 const originalNotFoundError = ({ name, project }: Template): AppError =>
   new AppError('NOT_FOUND', {
     message: `the VM ${name} from which this backup was created no longer exists in project ${project}`,
-    hint: 'Restore the backup as a new VM: run "quorate restore" without --in-place.',
+    hint: 'Restore the backup as a new VM instead.',
   });
 
 /** Another VM may have taken the original's name, and a VM that has moved must not get data of its old project. */
@@ -137,6 +138,16 @@ const findOriginal = async (deps: VmsDeps, backupId: string, signal: AbortSignal
   if (found === undefined || !isOriginal(found.value.spec, template)) throw originalNotFoundError(template);
   const originalPools = await findOriginalPools(deps, { record: found.value, template }, signal);
   return { record: found.value, template: { ...template, originalPools } };
+};
+
+/** Runs the checks that neither a shutdown nor a confirmation can satisfy. */
+const requireRestorable = async (
+  deps: VmsDeps,
+  { spec, backup }: { readonly spec: VmSpec; readonly backup: string },
+  signal: AbortSignal,
+): Promise<void> => {
+  requireUnprotected(spec, 'replace the disks of');
+  await deps.backups.locateBackup(backup, signal);
 };
 
 const requireConfirmation = ({ name, snapshots }: VmSpec, { confirm, deleteSnapshots }: RestoreInPlaceInput): void => {
@@ -169,7 +180,7 @@ type Request = { readonly record: VmRecord; readonly template: Template; readonl
 
 const planTask = async (deps: VmsDeps, { record, template, input }: Request, signal: AbortSignal): Promise<Plan> => {
   if (!isOriginal(record.spec, template)) throw originalNotFoundError(template);
-  requireUnprotected(record.spec, 'replace the disks of');
+  await requireRestorable(deps, { spec: record.spec, backup: input.id }, signal);
   const stopped = await planStoppedRecord(deps, { record, to: 'restore it in place' }, signal);
   requireConfirmation(record.spec, input);
   const operations = await deps.store.operations.listForVm(record.spec.id, signal);

@@ -6,13 +6,14 @@ import type { Vm } from '@quorate/core/api/vms';
 import { Archive, Copy, Trash2 } from 'lucide-react';
 import type * as z from 'zod';
 import { ConfirmDialog } from '../../../components/confirm-dialog';
-import { FormCheckbox } from '../../../components/form/fields';
+import { FormCheckbox, FormSelect } from '../../../components/form/fields';
 import { FormDialog } from '../../../components/form/form-dialog';
 import { useApiForm } from '../../../components/form/use-api-form';
 import { TimeText } from '../../../components/time-text';
 import { useApi } from '../../../lib/api-context';
-import { useComputeMutation } from '../../../lib/compute-queries';
-import { DestinationField, useBackupDestination } from './use-backup-destination';
+import { useAllowedPools, useComputeMutation } from '../../../lib/compute-queries';
+import { useVmPlan } from '../vm-plan';
+import { decodeDestination, encodeDestination, listDestinations } from './backup-destinations';
 
 type VmProps = { readonly vm: Vm; readonly onClose: () => void };
 
@@ -23,17 +24,18 @@ export const CreateBackupDialog = ({
   onClose,
 }: VmProps & { readonly onStarted: (task: VmBackupTask) => void }) => {
   const api = useApi();
-  const destination = useBackupDestination(vm.status.node);
-  const { form, control } = useApiForm({
+  const destinations = listDestinations(useAllowedPools());
+  const { form, control, values } = useApiForm({
     schema: TakeVmBackupInputSchema,
-    defaultValues: { destination: '', verify: true, full: false },
+    defaultValues: { destination: encodeDestination({}), verify: true, full: false },
     toInput: (values) => ({
       vm: vm.metadata.fullName,
       verify: values.verify,
       full: values.full || undefined,
-      ...destination.toInput(values.destination),
+      ...decodeDestination(values.destination),
     }),
   });
+  const plan = useVmPlan(vm, { type: 'backup', ...decodeDestination(values.destination) });
   const create = useComputeMutation({
     run: (input: z.input<typeof TakeVmBackupInputSchema>, idempotency) =>
       api.vmBackups.create.mutate(input, idempotency),
@@ -46,13 +48,14 @@ export const CreateBackupDialog = ({
       description="A running VM keeps running."
       verb="Create backup"
       icon={Archive}
-      disabledReason={destination.blockedReason}
+      disabledReason={plan.disabledReason}
       mutation={create}
       errorTitle="Failed to start the backup"
       onSubmit={(input) => create.mutate(input, { onSuccess: onClose })}
       onClose={onClose}
     >
-      <DestinationField {...destination} />
+      <FormSelect control={control} name="destination" label="Destination" options={destinations} />
+      {plan.content}
       <FormCheckbox control={control} name="verify">
         Verify the backup by booting a temporary copy without network access
       </FormCheckbox>
@@ -71,12 +74,11 @@ export const CopyBackupDialog = ({
   onClose,
 }: Props & { readonly onStarted: (task: VmBackupTask) => void }) => {
   const api = useApi();
-  // A copy does not depend on the VM's node, so no destination needs a warning.
-  const destination = useBackupDestination('');
-  const { form } = useApiForm({
+  const destinations = listDestinations(useAllowedPools());
+  const { form, control } = useApiForm({
     schema: CopyVmBackupInputSchema,
-    defaultValues: { destination: '' },
-    toInput: (values) => ({ id, ...destination.toInput(values.destination) }),
+    defaultValues: { destination: encodeDestination({}) },
+    toInput: (values) => ({ id, ...decodeDestination(values.destination) }),
   });
   const copy = useComputeMutation({
     run: (input: z.input<typeof CopyVmBackupInputSchema>, idempotency) => api.vmBackups.copy.mutate(input, idempotency),
@@ -89,13 +91,12 @@ export const CopyBackupDialog = ({
       description="The copy is an independent backup at another destination."
       verb="Copy backup"
       icon={Copy}
-      disabledReason={destination.blockedReason}
       mutation={copy}
       errorTitle="Failed to copy the backup"
       onSubmit={(input) => copy.mutate(input, { onSuccess: onClose })}
       onClose={onClose}
     >
-      <DestinationField {...destination} />
+      <FormSelect control={control} name="destination" label="Destination" options={destinations} />
     </FormDialog>
   );
 };

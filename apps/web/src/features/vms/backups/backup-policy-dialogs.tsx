@@ -14,7 +14,8 @@ import { useApi } from '../../../lib/api-context';
 import { useAllowedPools, useComputeMutation, useVmBackupPolicies } from '../../../lib/compute-queries';
 import { describeCron } from '../../../lib/describe-timing';
 import { toEditInput, withFullName } from '../../../lib/resources';
-import { listPolicyDestinations, toPolicyDraft, toPolicyInput } from './backup-policy-draft';
+import { listDestinations } from './backup-destinations';
+import { toPolicyDraft, toPolicyInput } from './backup-policy-draft';
 import { hasTime, SCHEDULE_PRESETS } from './schedule-presets';
 
 const CODE_FIELD = { mono: true, autoCapitalize: 'none', autoComplete: 'off', spellCheck: false } as const;
@@ -31,7 +32,7 @@ type Props<Policy> = { readonly policy: Policy; readonly onClose: () => void };
 /** A dialog that edits a policy, or creates a policy if `policy` is null. */
 export const BackupPolicyDialog = ({ policy, onClose }: Props<VmBackupPolicy | null>) => {
   const api = useApi();
-  const destinations = listPolicyDestinations(useAllowedPools(), policy?.spec.destination);
+  const destinations = listDestinations(useAllowedPools(), policy?.spec.destination);
   const { form, control, values, toEdit } = useApiForm({
     schema: vmBackupPolicyKind.createSchema,
     defaultValues: toPolicyDraft(policy),
@@ -97,7 +98,10 @@ export const BackupPolicyDialog = ({ policy, onClose }: Props<VmBackupPolicy | n
       />
       <fieldset className="flex flex-col gap-1">
         <legend className="font-medium">Backups to keep for each VM</legend>
-        <p className="text-xs text-soft">The policy deletes its other scheduled backups.</p>
+        <p className="text-xs text-soft">
+          The policy deletes its other scheduled backups. Run now creates manual backups, which follow the retention of
+          cluster backups.
+        </p>
         <div className="grid grid-cols-3 items-start gap-3 sm:grid-cols-5">
           {RETENTION_TIERS.map(([tier, label]) => (
             <FormText key={tier} control={control} name={`spec.retention.${tier}`} label={label} inputMode="numeric" />

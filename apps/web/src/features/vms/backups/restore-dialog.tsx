@@ -4,13 +4,13 @@ import { RestoreVmBackupInputSchema, type VmBackup } from '@quorate/core/api/vm-
 import type { RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
 import { describeDiskChange, describeOmissions } from '@quorate/core/descriptions/disk-change';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
-import { useQuery } from '@tanstack/react-query';
+import { skipToken, useQuery } from '@tanstack/react-query';
 import { ArchiveRestore, FolderSearch } from 'lucide-react';
 import { type ComponentProps, useId, useState } from 'react';
 import type * as z from 'zod';
 import { ActionDialog } from '../../../components/action-dialog';
 import { ComputeFailure, JobNotice, vmPagePath } from '../../../components/compute-components';
-import { ReadFailure } from '../../../components/failure-notice';
+import { FailureNotice } from '../../../components/failure-notice';
 import { AdvancedOptions } from '../../../components/form/advanced-options';
 import { FormCheckbox } from '../../../components/form/fields';
 import { Form } from '../../../components/form/form';
@@ -19,6 +19,7 @@ import { NameField, TakenNameContext, useTakenName } from '../../../components/f
 import { useApiForm } from '../../../components/form/use-api-form';
 import { TimeText } from '../../../components/time-text';
 import { useApi, useTRPC } from '../../../lib/api-context';
+import { toApiFailure } from '../../../lib/api-failure';
 import { useComputeMutation } from '../../../lib/compute-queries';
 import { navigate } from '../../../lib/navigate';
 import { LIVE } from '../../../lib/query-options';
@@ -30,25 +31,20 @@ import { Skeleton } from '../../../ui/skeleton';
 import { CopyFields } from '../copy-fields';
 import { NEW_NIC, validateNics } from '../vm-draft';
 import { PlacementFields } from '../vm-fields';
+import { showPlan, usePlanOptions } from '../vm-plan';
 import { toBackupFilesHref } from './backup-table';
 import { getRestoredNics, RestoreIdentityFields, RestoreNetworkFields, toRestoredNicRequests } from './restore-fields';
 
 type Props = { readonly backup: VmBackup; readonly onClose: () => void };
 /** The content and the button of one way to restore. */
 type Choice = Omit<ComponentProps<typeof ActionDialog>, 'title' | 'onClose'>;
+type ChoiceOptions = { readonly isShown: boolean; readonly showVm: (name: string) => void };
 
 const CHOICES = [
   { value: 'copy', label: 'As a copy' },
   { value: 'in-place', label: 'In place' },
   { value: 'files', label: 'Single files' },
 ] as const;
-/** The dialog has shown these warnings, so the status line does not repeat them. */
-const PREVIEWED_WARNINGS = [
-  'COPY_MATCHES_SELECTOR',
-  'COPY_MATCHES_LOAD_BALANCER',
-  'COPY_ON_BRIDGE',
-  'COPY_HAS_ORIGINAL_NAME',
-];
 
 /** After a restore, the page of the restored VM opens. */
 export const RestoreBackupDialog = ({ backup, onClose }: Props) => {
@@ -64,7 +60,7 @@ export const RestoreBackupDialog = ({ backup, onClose }: Props) => {
     action: () => navigate(toBackupFilesHref(backup.id)),
     children: <p>Download files or folders from the backup. The VM is not changed.</p>,
   };
-  const copy = useRestoreCopy(backup, showVm);
+  const copy = useRestoreCopy(backup, { isShown: choice === 'copy', showVm });
   const inPlace = useRestoreInPlace(backup, { isShown: choice === 'in-place', showVm });
   const { children, ...dialog } = { copy, 'in-place': inPlace, files }[choice];
   return (
@@ -87,9 +83,7 @@ export const RestoreBackupDialog = ({ backup, onClose }: Props) => {
       {backup.damage && <Notice tone="critical" title="This backup is corrupt" />}
       {backup.verification?.outcome === 'failed' && <Notice tone="critical" title="This backup failed verification" />}
       {describeOmissions(backup) && (
-        <Notice tone="warning" title={`This backup excludes ${describeOmissions(backup)}`}>
-          {choice === 'copy' && backup.excludedDisks && 'The new VM gets an empty disk in place of each excluded disk.'}
-        </Notice>
+        <Notice tone="warning" title={`This backup excludes ${describeOmissions(backup)}`} />
       )}
       {children}
     </ActionDialog>
@@ -111,34 +105,51 @@ const toCopyDraft = ({ vm, networks, wasRunning }: VmBackup) => ({
   hasNoHa: false,
 });
 
-const useRestoreCopy = (backup: VmBackup, showVm: (name: string) => void): Choice => {
+const useRestoreCopy = (backup: VmBackup, { isShown, showVm }: ChoiceOptions): Choice => {
   const { id, vm, project } = backup;
   const isOriginalName = (name: string): boolean => toFullName(name, project) === vm;
   const api = useApi();
   const formId = useId();
+  const toInput = ({
+    as,
+    node,
+    pool,
+    start,
+    copyFirst,
+    isolated,
+    newIdentity,
+    hasNoHa,
+    ...draft
+  }: ReturnType<typeof toCopyDraft>) => ({
+    id,
+    as,
+    start,
+    copyFirst: copyFirst || undefined,
+    node: toOptional(node),
+    pool: toOptional(pool),
+    // By default, only a copy is isolated.
+    isolated: isolated ? undefined : false,
+    nics: toRestoredNicRequests(draft),
+    newIdentity: (isOriginalName(as) && newIdentity) || undefined,
+    ha: hasNoHa ? false : undefined,
+  });
   const { form, control, values } = useApiForm({
     schema: RestoreVmBackupInputSchema,
     defaultValues: toCopyDraft(backup),
     check: (draft) => ({ nics: validateNics(getRestoredNics(draft) ?? []) }),
-    toInput: ({ as, node, pool, start, copyFirst, isolated, newIdentity, hasNoHa, ...draft }) => ({
-      id,
-      as,
-      start,
-      copyFirst: copyFirst || undefined,
-      node: toOptional(node),
-      pool: toOptional(pool),
-      // By default, only a copy is isolated.
-      isolated: isolated ? undefined : false,
-      nics: toRestoredNicRequests(draft),
-      newIdentity: (isOriginalName(as) && newIdentity) || undefined,
-      ha: hasNoHa ? false : undefined,
-    }),
+    toInput,
   });
   const isCopy = !isOriginalName(values.as) || values.newIdentity;
+  const request = RestoreVmBackupInputSchema.safeParse({ ...toInput(values), as: toFullName(values.as, project) }).data;
+  const planQuery = useQuery(
+    useTRPC().vmBackups.planRestore.queryOptions(isShown && request ? request : skipToken, usePlanOptions()),
+  );
+  const plan = showPlan(planQuery);
   const restore = useComputeMutation({
     run: async (input: z.input<typeof RestoreVmBackupInputSchema>, idempotency) => {
       const task = await api.vmBackups.restore.mutate(input, idempotency);
-      return { ...task, warnings: task.warnings?.filter(({ code }) => !isCopy || !PREVIEWED_WARNINGS.includes(code)) };
+      // The VM's page does not repeat the warnings that the plan has shown.
+      return { ...task, warnings: task.warnings?.filter(({ message }) => !planQuery.data?.effects.includes(message)) };
     },
     onSuccess: ({ name }) => showVm(name),
   });
@@ -151,7 +162,7 @@ const useRestoreCopy = (backup: VmBackup, showVm: (name: string) => void): Choic
       form={form}
       id={formId}
       className="flex flex-col gap-3"
-      isBlocked={restore.isPending}
+      isBlocked={restore.isPending || plan.disabledReason !== null}
       onSubmit={(input) => restore.mutate({ ...input, as: toFullName(input.as, project) })}
     >
       <TakenNameContext value={takenName}>
@@ -161,15 +172,7 @@ const useRestoreCopy = (backup: VmBackup, showVm: (name: string) => void): Choic
         Start the new VM
       </FormCheckbox>
       {isOriginalName(values.as) && <RestoreIdentityFields />}
-      {isCopy && (
-        <CopyFields
-          name={toFullName(values.as, project)}
-          project={project}
-          originalName={vm}
-          labels={backup.labels}
-          networks={getRestoredNics(values)?.map(({ network }) => network) ?? backup.networks}
-        />
-      )}
+      {isCopy && <CopyFields />}
       <RestoreNetworkFields />
       <AdvancedOptions>
         <PlacementFields defaultPoolLabel="Default (each disk's original pool)" />
@@ -177,20 +180,28 @@ const useRestoreCopy = (backup: VmBackup, showVm: (name: string) => void): Choic
           Copy all data first, instead of in the background
         </FormCheckbox>
       </AdvancedOptions>
+      {plan.content}
     </Form>
   );
   const notice = <ComputeFailure failure={otherFailure} errorTitle="Failed to restore the backup" />;
-  return { verb: 'Restore', variant: 'primary', busy: restore.isPending, action: { formId }, notice, children };
+  const { disabledReason } = plan;
+  return {
+    verb: 'Restore',
+    variant: 'primary',
+    disabledReason,
+    busy: restore.isPending,
+    action: { formId },
+    notice,
+    children,
+  };
 };
 
-const useRestoreInPlace = (
-  { id, vm, takenAt, isOrphaned }: VmBackup,
-  { isShown, showVm }: { readonly isShown: boolean; readonly showVm: (name: string) => void },
-): Choice => {
+const useRestoreInPlace = ({ id, vm, takenAt }: VmBackup, { isShown, showVm }: ChoiceOptions): Choice => {
   const api = useApi();
-  const enabled = isShown && !isOrphaned;
-  const query = useQuery(useTRPC().vmBackups.planRestoreInPlace.queryOptions({ id }, { ...LIVE, enabled }));
-  const plan = query.data;
+  const query = useQuery(
+    useTRPC().vmBackups.planRestoreInPlace.queryOptions({ id }, { ...LIVE, enabled: isShown, retry: false }),
+  );
+  const plan = query.isError ? undefined : query.data;
   const name = plan?.vm ?? vm;
   const [options, setOptions] = useState({ start: true, deleteSnapshots: false, copyFirst: false });
   const bind = (option: keyof typeof options) => ({
@@ -202,18 +213,11 @@ const useRestoreInPlace = (
     run: (sent: typeof input, idempotency) => api.vmBackups.restoreInPlace.mutate(sent, idempotency),
     onSuccess: () => showVm(name),
   });
-  const button = {
+  return {
     alert: true,
     verb: 'Restore in place',
     variant: 'danger',
     action: () => restore.mutate(input),
-  } as const;
-  if (isOrphaned) {
-    const reason = 'The VM was deleted or moved to another project. Restore the backup as a copy.';
-    return { ...button, disabledReason: reason, children: <p>{reason}</p> };
-  }
-  return {
-    ...button,
     name,
     busy: restore.isPending,
     disabledReason: getBlockedReason(plan, options.deleteSnapshots),
@@ -225,7 +229,9 @@ const useRestoreInPlace = (
           addresses, labels and settings.
         </p>
         {query.isPending && <Skeleton className="h-10" />}
-        {query.error && <ReadFailure error={query.error} subject="The preview" hasStaleData={plan !== undefined} />}
+        {query.error && (
+          <FailureNotice tone="warning" failure={toApiFailure(query.error)} errorTitle="This is not possible now" />
+        )}
         {plan && <PlanDetails plan={plan} />}
         {plan && plan.snapshots.length > 0 && (
           <Checkbox {...bind('deleteSnapshots')}>

@@ -7,6 +7,7 @@ import { ConfirmDialog } from '../../../components/confirm-dialog';
 import { Button } from '../../../ui/button';
 import { Notice } from '../../../ui/notice';
 import { ProgressBar } from '../../../ui/progress-bar';
+import { useVmPlan } from '../vm-plan';
 
 type Props = { readonly vm: Vm; readonly restore: VmRestoreStatus };
 
@@ -33,7 +34,7 @@ export const RestoreNotice = ({ vm, restore }: Props) => {
 
 const UndoRestoreDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose: () => void }) => {
   const name = vm.metadata.fullName;
-  const runningReason = vm.status.pid === null ? null : 'Stop the VM first.';
+  const plan = useVmPlan(vm, { type: 'undo-restore' });
   return (
     <ConfirmDialog
       title={`Undo the restore of ${name}?`}
@@ -41,7 +42,7 @@ const UndoRestoreDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose:
       verb="Undo the restore"
       icon={Undo2}
       rule="developer"
-      disabledReason={runningReason}
+      disabledReason={plan.disabledReason}
       request={(api) => api.vms.undoRestore.mutate}
       input={{ name, confirm: name }}
       refresh="compute"
@@ -49,6 +50,7 @@ const UndoRestoreDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onClose:
       onClose={onClose}
     >
       <p>The VM returns to its disks and snapshots from before the restore. All data written since then is lost.</p>
+      {plan.content}
     </ConfirmDialog>
   );
 };

@@ -2,6 +2,7 @@
 
 import type { VmBackup } from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
+import { getBlockedReason } from '@quorate/core/descriptions/blocked-operations';
 import { Archive, ShieldCheck } from 'lucide-react';
 import { useState } from 'react';
 import { ComputeFailure, JobNotice } from '../../../components/compute-components';
@@ -17,7 +18,6 @@ import { Empty } from '../../../ui/empty';
 import { FilterField } from '../../../ui/filter-field';
 import { Notice } from '../../../ui/notice';
 import { Panel } from '../../../ui/panel';
-import { getBlockedReason } from '../describe-vm';
 import { VmPolicyNote } from './backup-coverage-panel';
 import { CopyBackupDialog, CreateBackupDialog, DeleteBackupDialog } from './backup-dialogs';
 import { type BackupAction, BackupDrawer, BackupTable } from './backup-table';

@@ -1,0 +1,50 @@
+// Shows the server's plan in a dialog: what the action would do to the VM, or why the action is not possible.
+
+import { PlanVmActionInputSchema, type VmAction, type VmPlan } from '@quorate/core/api/vm-plans';
+import type { Vm } from '@quorate/core/api/vms';
+import { keepPreviousData, skipToken, type UseQueryResult, useIsMutating, useQuery } from '@tanstack/react-query';
+import { Consequences } from '../../components/consequences';
+import { ReadFailure } from '../../components/failure-notice';
+import { useTRPC } from '../../lib/api-context';
+import { capitalizeSentence } from '../../lib/format';
+import { LIVE } from '../../lib/query-options';
+import { Notice } from '../../ui/notice';
+import { Skeleton } from '../../ui/skeleton';
+
+/** Returns the options of a plan's query. It pauses during a request, which it would otherwise report as a conflict. */
+export const usePlanOptions = () =>
+  ({ ...LIVE, enabled: useIsMutating() === 0, placeholderData: keepPreviousData, retry: false, gcTime: 0 }) as const;
+
+/** Returns the reason of a rejection as a sentence. */
+export const describeRejection = ({ message }: { readonly message: string }): string =>
+  capitalizeSentence(message.endsWith('.') ? message : `${message}.`);
+
+/**
+ * Returns the dialog's `content`, and the `disabledReason` of its button. A plan that cannot be loaded does not block
+ * the action, because the request runs the same checks.
+ */
+export const showPlan = (query: UseQueryResult<VmPlan | undefined, unknown>) => {
+  const { rejection, effects = [] } = query.data ?? {};
+  const isCurrent = !query.isPlaceholderData && !query.isError;
+  const content = (
+    <>
+      {query.isLoading && <Skeleton className="h-10" />}
+      <ReadFailure error={query.error} subject="The preview" hasStaleData={query.data !== undefined} />
+      {effects.length > 0 && <Consequences lines={effects} />}
+      {rejection && isCurrent && (
+        <Notice tone="warning" role="status" title="This is not possible now">
+          <p className="wrap-anywhere">{describeRejection(rejection)}</p>
+        </Notice>
+      )}
+    </>
+  );
+  const loadingReason = query.isLoading ? 'The preview is loading.' : null;
+  return { content, disabledReason: rejection && isCurrent ? describeRejection(rejection) : loadingReason };
+};
+
+/** Follows the plan of an action on one VM, and returns it like `showPlan`. An invalid or null action has no plan. */
+export const useVmPlan = ({ metadata }: Vm, action: VmAction | null) => {
+  const input = PlanVmActionInputSchema.safeParse({ names: [metadata.fullName], action }).data;
+  const options = useTRPC().vms.planAction.queryOptions(input ?? skipToken, usePlanOptions());
+  return showPlan(useQuery({ ...options, select: ({ vms }) => input && vms[0] }));
+};

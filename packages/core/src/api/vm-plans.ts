@@ -1,0 +1,47 @@
+/** API schemas for plans, which say what an action would do to a VM, or why the action is not possible. */
+import * as z from 'zod';
+import { JobErrorSchema } from '../jobs/job-error-schema';
+import { ComputeNameSchema, FullNameSchema } from '../vms/vm';
+import { VmBackupDestinationSchema } from './vm-backups';
+import { CloneVmInputSchema, CreateVmSnapshotInputSchema } from './vms';
+
+export const MAX_PLANNED_VMS = 100;
+
+const VmActionSchema = z.discriminatedUnion('type', [
+  z.strictObject({
+    type: z
+      .enum(['start', 'shutdown', 'stop', 'reboot', 'migrate', 'delete', 'enable-ha', 'undo-restore'])
+      .describe('`shutdown` is graceful, whereas `stop` powers the VM off.'),
+  }),
+  z.strictObject({
+    type: z.literal('snapshot'),
+    ...CreateVmSnapshotInputSchema.pick({ snapshot: true, memory: true }).shape,
+  }),
+  z.strictObject({ type: z.literal('revert'), snapshot: ComputeNameSchema }),
+  z.strictObject({ type: z.literal('backup'), ...VmBackupDestinationSchema.shape }),
+  z.strictObject({
+    type: z.literal('clone'),
+    as: ComputeNameSchema.describe('Name of the new VM, in the project of the original.'),
+    ...CloneVmInputSchema.pick({ isolated: true, start: true }).shape,
+  }),
+]);
+export type VmAction = z.output<typeof VmActionSchema>;
+
+export const PlanVmActionInputSchema = z.strictObject({
+  names: z.array(FullNameSchema).min(1).max(MAX_PLANNED_VMS),
+  action: VmActionSchema,
+});
+export type PlanVmActionInput = z.output<typeof PlanVmActionInputSchema>;
+
+export const VmPlanSchema = z.object({
+  name: z.string(),
+  rejection: JobErrorSchema.omit({ causes: true, stack: true })
+    .nullable()
+    .describe('Why the action is not possible now, or null if it is possible.'),
+  effects: z.array(z.string()).describe('Sentences that say what the action would do.'),
+});
+export type VmPlan = z.infer<typeof VmPlanSchema>;
+
+export const VmActionPlanSchema = z.object({
+  vms: z.array(VmPlanSchema).describe('Each VM is planned as if the action were applied only to that VM.'),
+});
