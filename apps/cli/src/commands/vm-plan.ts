@@ -1,7 +1,6 @@
 /** Asks the cluster what an action would do to VMs, before a command asks for a confirmation. */
-import { MAX_PLANNED_VMS, type VmAction, VmActionPlanSchema } from '@quorate/core/api/vm-plans';
-import { AppError } from '@quorate/core/errors/app-error';
-import { isErrorCode } from '@quorate/core/errors/codes';
+import { MAX_PLANNED_VMS, toRejectionError, type VmAction, VmActionPlanSchema } from '@quorate/core/api/vm-plans';
+import type { AppError } from '@quorate/core/errors/app-error';
 import type { Session } from '../session';
 
 /** Prints the effects on each VM, and returns the errors of the VMs on which the action is not possible, by name. */
@@ -13,9 +12,7 @@ export const printPlans = async (session: Session, names: readonly string[], act
     const { vms } = await client.request(VmActionPlanSchema, (api, call) => api.vms.planAction.query(input, call));
     for (const [index, { name, rejection, effects }] of vms.entries()) {
       if (effects.length > 0) session.terminal.err(`${name}: ${effects.join(' ')}\n`);
-      if (rejection === null) continue;
-      const code = isErrorCode(rejection.code) ? rejection.code : 'CONFLICT';
-      rejections.set(input.names[index] ?? name, new AppError(code, rejection));
+      if (rejection !== null) rejections.set(input.names[index] ?? name, toRejectionError(rejection));
     }
   }
   return rejections;

@@ -1,5 +1,8 @@
 /** API schemas for plans, which say what an action would do to a VM, or why the action is not possible. */
+
 import * as z from 'zod';
+import { AppError } from '../errors/app-error';
+import { isErrorCode } from '../errors/codes';
 import { JobErrorSchema } from '../jobs/job-error-schema';
 import { ComputeNameSchema, FullNameSchema } from '../vms/vm';
 import { VmBackupDestinationSchema } from './vm-backups';
@@ -41,6 +44,10 @@ export const VmPlanSchema = z.object({
   effects: z.array(z.string()).describe('Sentences that say what the action would do.'),
 });
 export type VmPlan = z.infer<typeof VmPlanSchema>;
+
+/** Returns the error with which the request would fail. A code of a later version becomes `CONFLICT`. */
+export const toRejectionError = ({ code, ...texts }: NonNullable<VmPlan['rejection']>): AppError =>
+  new AppError(isErrorCode(code) ? code : 'CONFLICT', texts);
 
 export const VmActionPlanSchema = z.object({
   vms: z.array(VmPlanSchema).describe('Each VM is planned as if the action were applied only to that VM.'),

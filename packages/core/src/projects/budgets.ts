@@ -3,10 +3,12 @@
  * has a default. The project's spec and status, the CLI, the dashboard and the metrics derive from this table, and
  * `docs/guides/projects.md` must list every entry.
  */
+
 import * as z from 'zod';
 import { AppError } from '../errors/app-error';
 import { DEFAULT_PROJECT } from '../resources/metadata';
 import { sizeSchema, toBytes } from '../resources/size';
+import { advice, step, type Wording } from '../steps/advice';
 import { formatBytes, formatElapsed } from '../text/format';
 
 type BudgetDefinition = {
@@ -137,7 +139,7 @@ type Excess = {
   /** The project's total if the request were accepted. */
   readonly required?: number;
   /** What the member can do, as a sentence. The default is to delete something, or to wait if `retryAfterMs` is set. */
-  readonly remedy?: string;
+  readonly remedy?: Wording;
   /** Set this if the budget becomes available again without any action. Clients then wait and retry. */
   readonly retryAfterMs?: number;
   /** Set if one user has exceeded their share of the budget. `limit` is that share. */
@@ -165,7 +167,7 @@ export const createBudgetError = (project: BudgetedProject, budget: BudgetName, 
       : 'Delete what the project no longer needs.');
   return new AppError(isTemporary ? 'RATE_LIMITED' : 'QUOTA_EXCEEDED', {
     message: `${subject} for ${BUDGETS[budget].label} (${budget}): ${total}${formatBudgetAmount(budget, limit)} allowed`,
-    hint: `${remedy} An administrator can raise the budget with "quorate project set ${project.name} --budget ${budget}=LIMIT".`,
+    hint: advice`${remedy} An administrator can raise the budget with ${step('edit-project', project.name, `--budget ${budget}=LIMIT`)}.`,
     data: {
       project: project.name,
       budget,

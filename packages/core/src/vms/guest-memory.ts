@@ -6,7 +6,9 @@
  * already sent go unnoticed. The fast path is used for memory blocks whose size is a multiple of 64 pages.
  * Source: `cpu_physical_memory_sync_dirty_bitmap` in QEMU's include/exec/ram_addr.h, fixed in March 2024.
  */
+
 import { AppError } from '../errors/app-error';
+import { advice, step } from '../steps/advice';
 import { pluralize } from '../text/format';
 import { compareNatural } from '../text/natural-order';
 import type { SnapshotMemory, VmSpec } from './vm';
@@ -63,6 +65,6 @@ export const requireSameSize = (spec: VmSpec, snapshot: string, { cpus, sizeByte
   const size = `${pluralize(cpus, 'vCPU')} and ${withoutPadding(sizeBytes) / MIB} MiB of memory`;
   throw new AppError('VM_STATE', {
     message: `snapshot ${snapshot} includes memory, so VM ${spec.name} must have its earlier size of ${size}`,
-    hint: 'Change the size of the VM, and then revert it.',
+    hint: advice`Change the size with ${step('edit-vm', spec.name)}, and then revert the VM.`,
   });
 };

@@ -5,6 +5,7 @@ import type { Retention } from '@quorate/core/cluster-backups/snapshots/retentio
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getLabelFields } from '@quorate/core/resources/metadata';
 import { createTicks, type Ticks } from '@quorate/core/schedules/ticks';
+import { advice, step } from '@quorate/core/steps/advice';
 import { backupCalls } from '@quorate/core/vm-backups/backup-calls';
 import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { listFirmwareKinds } from '@quorate/core/vms/firmware';
@@ -59,7 +60,7 @@ type BackupSubject = Pick<VmBackupPayload, 'vm' | 'vmId' | 'project'>;
 const vmGoneError = ({ vm, project }: BackupSubject): AppError =>
   new AppError('NOT_FOUND', {
     message: `VM ${vm} no longer exists in project ${project}, because it was deleted or moved to another project`,
-    hint: 'Run "quorate vm list" to list the VMs.',
+    hint: advice`Run ${step('list-vms')} to list the VMs.`,
     data: { name: vm },
   });
 
@@ -317,7 +318,7 @@ export const planCopy = async (deps: BackupsDeps, { id, ...destination }: CopyVm
     message: `${describeLocation(place)} already contains this backup, with the ID ${existing.id}`,
     hint:
       existing.phase === 'deleted'
-        ? `That backup was deleted. Run "quorate backup delete --undo ${existing.id}" to list it again.`
+        ? advice`That backup was deleted. Run ${step('undelete-vm-backup', existing.id)} to list it again.`
         : 'Choose another destination with --to, --node or --pool.',
   });
 };

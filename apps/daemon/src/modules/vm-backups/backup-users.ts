@@ -1,6 +1,8 @@
 /** Finds what still reads a backup, so that the backup is not deleted. See "Backups in use" in DESIGN.md. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Resources } from '../../platform/resources/resource-store';
 import { createVmsStore } from '../resources/definitions/vm';
 import { createVmBackupsStore, type VmBackupRecord } from '../resources/definitions/vm-backup';
@@ -47,7 +49,7 @@ export const findBackupUse = async (deps: UserDeps, record: VmBackupRecord, sign
   if (node !== undefined)
     return new AppError('IN_USE', {
       message: `host ${node} reports that an unmanaged VM is still being restored from this VM backup`,
-      hint: 'An administrator must adopt or discard that VM. Run "quorate vm list --unmanaged" to find it.',
+      hint: advice`An administrator must adopt or discard that VM. Run ${step('list-vms', null, '--unmanaged')} to find it.`,
     });
   if (vm === undefined) return null;
   const name = vm.value.spec.project === record.vm.project ? `VM ${vm.name}` : 'a VM of another project';

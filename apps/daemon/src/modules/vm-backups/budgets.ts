@@ -1,7 +1,9 @@
 /** Checks a new VM backup against the budget `recordBytes`. See "Budgets" in DESIGN.md. */
+
 import type { Retention } from '@quorate/core/cluster-backups/snapshots/retention';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { createBudgetError, getBudget } from '@quorate/core/projects/budgets';
+import { advice, step, type Wording } from '@quorate/core/steps/advice';
 import { measureBytes, readBudgetedProject, requireRecordBytes } from '../resources/admission/record-budgets';
 import { isScheduledBackup, type VmBackupRecord } from '../resources/definitions/vm-backup';
 import type { BackupsDeps } from './deps';
@@ -25,7 +27,7 @@ export const requireBackupBudgets = async (
 ): Promise<void> => {
   const { project } = record.vm;
   const limit = await readLimit(deps, project, signal);
-  const toError = (required: number, remedy: string) =>
+  const toError = (required: number, remedy: Wording) =>
     createBudgetError({ name: project, spec: { budgets: { recordBytes: `${limit}B` } } }, 'recordBytes', {
       required,
       remedy,
@@ -52,7 +54,7 @@ export const requireBackupBudgets = async (
     if (required > limit)
       throw toError(
         required,
-        'Lower the retention, or delete old backups with "quorate backup delete". A deleted manual backup or copy counts until its recovery period ends.',
+        advice`Lower the retention, or delete old backups with ${step('delete-vm-backup')}. A deleted manual backup or copy counts until its recovery period ends.`,
       );
     if (!isScheduled) await requireRecordBytes(deps.resources, { project, growthBytes }, signal);
   } catch (error) {

@@ -1,6 +1,8 @@
 /** Undeletes VM backups, and removes them when their recovery period ends. See "Deleted backups" in DESIGN.md. */
+
 import { AppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Actor } from '../../platform/rpc/actor';
 import type { AuditedMutationContext } from '../../platform/store/txn';
 import type { JobRun } from '../jobs/job-kind';
@@ -21,7 +23,7 @@ const IN_USE_EXTENSION_MS = 3_600_000;
 const notDeletedError = (id: string): AppError =>
   new AppError('NOT_FOUND', {
     message: `there is no deleted VM backup ${id}, or its data has been removed`,
-    hint: 'Run "quorate backup list --deleted" to list the backups that can be undeleted.',
+    hint: advice`Run ${step('list-deleted-vm-backups')} to list the backups that can be undeleted.`,
     data: { id },
   });
 

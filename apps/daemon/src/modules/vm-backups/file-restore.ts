@@ -2,6 +2,7 @@
  * Lists and reads the files in VM backups. A node runs one session for each backup that this replica has open. Nothing
  * is stored, so any replica can continue with a new session. See "File restore" in DESIGN.md.
  */
+
 import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { finished } from 'node:stream/promises';
@@ -10,6 +11,7 @@ import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error
 import { isTrustedNode } from '@quorate/core/nodes/node-trust';
 import { findMissingCapabilities } from '@quorate/core/placement/capabilities';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { advice, step } from '@quorate/core/steps/advice';
 import { fileRestoreCalls } from '@quorate/core/vm-backups/file-restore-calls';
 import type { GuestListing } from '@quorate/core/vm-backups/guest-files';
 import { isDataLoss } from '@quorate/core/vm-backups/repository-calls';
@@ -65,7 +67,7 @@ const listNodes = async (deps: BackupsDeps, record: StoredVmBackup, { directNode
   if (ready.length === 0)
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: 'file restore requires a ready host with QEMU that is trusted or has the VM',
-      hint: 'Trust a host with "quorate host set --trust NAME", or restore the backup as a new VM.',
+      hint: advice`Trust a host with ${step('trust-host', null, 'NAME')}, or restore the backup as a new VM.`,
     });
   if (capable.length === 0)
     throw new AppError('LIBGUESTFS_MISSING', {

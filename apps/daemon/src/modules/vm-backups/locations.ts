@@ -1,10 +1,12 @@
 /** Chooses where a backup is stored, and finds the nodes that can access a location. */
+
 import { poolKind } from '@quorate/core/api/pools';
 import type { VmBackupDestination } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isInService } from '@quorate/core/nodes/node';
 import { isTrustedNode } from '@quorate/core/nodes/node-trust';
 import { findMissingCapabilities } from '@quorate/core/placement/capabilities';
+import { advice, step } from '@quorate/core/steps/advice';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import type { S3Destination } from '@quorate/core/vm-backups/repository-calls';
 import { getDefaultPool, requireAllowedPool } from '../resources/admission/admission';
@@ -38,7 +40,7 @@ export const getBucket = async (deps: BackupsDeps, place: string, signal: AbortS
   if (bucket !== null) return bucket;
   throw new AppError('CONFLICT', {
     message: `the backup location ${place} is not the object store configured on this host`,
-    hint: 'Check the object store settings with "quorate cluster backup policy show".',
+    hint: advice`Check the object store settings with ${step('show-cluster-backup-policy')}.`,
   });
 };
 
@@ -77,7 +79,7 @@ export const locationExists = async (deps: BackupsDeps, place: BackupLocation, s
 export const noAccessError = (location: BackupLocation): AppError =>
   new AppError('NODE_UNSCHEDULABLE', {
     message: `no host of this cluster has access to ${describeLocation(location)}`,
-    hint: 'Run "quorate node list" and "quorate storage list" to see the hosts and their storage pools.',
+    hint: advice`Run ${step('list-nodes')} and ${step('list-pools')} to see the hosts and their storage pools.`,
   });
 
 /**
@@ -103,10 +105,11 @@ type LocationRequest = {
 };
 
 const untrustedError = ({ place, isShared }: KnownPool, untrusted: readonly string[]): AppError => {
-  const restrict = `restrict the pool to trusted hosts with "quorate storage set ${place.name} --node NAME", or `;
+  const trust = untrusted.length === 1 ? step('trust-host', untrusted[0]) : step('trust-host', null, 'NAME');
+  const restrict = advice`restrict the pool to trusted hosts with ${step('edit-pool', place.name, '--node NAME')}, or `;
   return new AppError('BACKUP_LOCATION_UNTRUSTED', {
     message: `storage pool ${place.name} cannot store the backup, because root could delete it on these hosts, which are not trusted: ${formatNames(untrusted)}`,
-    hint: `If a host may read and delete all backups, an administrator can run "quorate host set --trust ${untrusted.length === 1 ? untrusted[0] : 'NAME'}". Otherwise, ${isShared ? restrict : ''}use the object store or a pool on a trusted host.`,
+    hint: advice`If a host may read and delete all backups, an administrator can run ${trust}. Otherwise, ${isShared ? restrict : ''}use the object store or a pool on a trusted host.`,
     data: { pool: place.name, nodes: [...untrusted] },
   });
 };
@@ -135,7 +138,7 @@ const chooseDefaultNode = async (
   if (ready.length === 0)
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `the trusted hosts that can store the backup are down: ${formatNames(others.map(({ name }) => name))}`,
-      hint: 'Start one of them, run "quorate host set --trust" for another host, or configure an object store.',
+      hint: advice`Start one of them, run ${step('trust-host')} for another host, or configure an object store.`,
     });
   const capable = ready.filter((node) => findMissingCapabilities(node, ['restic']) === null);
   const candidates = (capable.length > 0 ? capable : ready).map(({ name }) => name);
@@ -191,7 +194,7 @@ const choosePoolLocation = async (
   if (node === undefined || !pool.nodes.includes(node))
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `${node === undefined ? 'no host has' : `host ${node} does not exist or does not have`} storage pool ${name}`,
-      hint: `Run "quorate storage show ${name}" to see the hosts of the pool.`,
+      hint: advice`Run ${step('show-pool', name)} to see the hosts of the pool.`,
     });
   const [pools, nodes] = await Promise.all([deps.pools.known(signal), deps.nodes(signal)]);
   const untrusted = findExposedNodes({ pools, nodes }, { name, node });
@@ -222,7 +225,7 @@ export const chooseLocation = async (
   if (to !== 'object-store') return choosePoolLocation(deps, request, signal);
   throw new AppError('CONFLICT', {
     message: 'no object store is configured for this cluster',
-    hint: 'Configure an object store with "quorate cluster backup policy set".',
+    hint: advice`Configure an object store with ${step('edit-cluster-backup-policy')}.`,
   });
 };
 

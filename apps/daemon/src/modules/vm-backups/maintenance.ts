@@ -5,6 +5,7 @@ import type { Retention } from '@quorate/core/cluster-backups/snapshots/retentio
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import type { Payload } from '@quorate/core/jobs/payload-secrets';
+import { advice, step } from '@quorate/core/steps/advice';
 import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { warnAndContinue } from '@quorate/kit/failure-log';
@@ -37,7 +38,7 @@ const PRUNE_INTERVAL_MS = 24 * 3_600_000;
 export const backupNotFoundError = (id: string): AppError =>
   new AppError('NOT_FOUND', {
     message: `VM backup ${id} does not exist`,
-    hint: 'Run "quorate backup list" to list the VM backups. Add --deleted to find a deleted backup, which "quorate backup delete --undo" recovers.',
+    hint: advice`Run ${step('show-vm-backups')} to list the VM backups. To recover a deleted backup, run ${step('undelete-vm-backup')}.`,
     data: { id },
   });
 
@@ -145,7 +146,7 @@ export const completeBackup = async (
   if (owner === 'foreign')
     throw new AppError('CONFLICT', {
       message: `${describeLocation(record.place)} already contains this snapshot as another VM backup`,
-      hint: 'Run "quorate backup scan" to list that backup.',
+      hint: advice`Run ${step('scan-backups')} to list that backup.`,
     });
   if (owner !== 'own')
     await deps.links.call({ node, call: repositoryCalls.writeSideFile }, { destination, name, text }, { signal });

@@ -1,7 +1,9 @@
 /** Gives a host the access to a repository that one job needs. See "Access to repositories" in DESIGN.md. */
+
 import { describeServedRepository, withRelay, withRemoteRepository } from '@quorate/agent/client/remote-repository';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isTrustedNode } from '@quorate/core/nodes/node-trust';
+import { advice, step } from '@quorate/core/steps/advice';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import {
   type BackupAccess,
@@ -157,7 +159,7 @@ const requireRelayVersion = ({ nodeCache }: BackupsDeps, host: string): void => 
   if (version === undefined || compareNatural(version, RELAY_VERSION) >= 0) return;
   throw new AppError('CONFLICT', {
     message: `backups and restores on a host that is not trusted require Quorate ${RELAY_VERSION}, but host ${host} runs ${version}`,
-    hint: 'Finish the upgrade with "quorate cluster upgrade".',
+    hint: advice`Finish the upgrade with ${step('upgrade-cluster')}.`,
     data: { isFinal: false },
   });
 };

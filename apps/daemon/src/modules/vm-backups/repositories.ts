@@ -1,7 +1,9 @@
 /** Finds, creates and opens the restic repositories. There is one for each project, location and lineage. */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isTrustedNode } from '@quorate/core/nodes/node-trust';
+import { advice, step } from '@quorate/core/steps/advice';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import {
   type RepositoryDestination,
@@ -121,7 +123,7 @@ export const getRepository = async (deps: BackupsDeps, id: string, signal: Abort
   if (found !== null) return found.value;
   throw new AppError('NOT_FOUND', {
     message: `backup repository ${id} does not exist`,
-    hint: 'Run "quorate backup repository list" to list the repositories.',
+    hint: advice`Run ${step('list-backup-repositories')} to list the repositories.`,
   });
 };
 

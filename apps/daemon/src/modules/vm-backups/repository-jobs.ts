@@ -2,6 +2,7 @@
 
 import type { CheckBackupRepositoryInput } from '@quorate/core/api/vm-backups';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { PACK_GROUP_COUNT, REPOSITORY_PAGE_SIZE, repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import type { JobRun } from '../jobs/job-kind';
 import { recordFailedCheck } from './corruption';
@@ -148,6 +149,6 @@ export const runCheckJob = async (deps: BackupsDeps, input: CheckBackupRepositor
     message: [`backup repository ${id} in ${describeLocation(place)} failed its check`, ...problems.slice(-1)].join(
       ': ',
     ),
-    hint: `Run "quorate job logs ${run.id}" to see the report. Check the storage, and back up the VMs again.`,
+    hint: advice`Run ${step('show-job-logs', run.id)} to see the report. Check the storage, and back up the VMs again.`,
   });
 };

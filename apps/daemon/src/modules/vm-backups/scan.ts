@@ -13,6 +13,7 @@ import { getLocationLineage } from '@quorate/core/cluster-backups/snapshots/off-
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { ProjectNameSchema } from '@quorate/core/resources/names';
+import { advice, step } from '@quorate/core/steps/advice';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import * as z from 'zod';
@@ -222,7 +223,7 @@ export const scanBackups = async (
   if (isIncomplete)
     throw new AppError('POOL_UNUSABLE', {
       message: `the scan for VM backups is incomplete: ${[...failures].join('; ')}`,
-      hint: 'Fix the cause, and run "quorate backup scan".',
+      hint: advice`Fix the cause, and run ${step('scan-backups')}.`,
       data: { isFinal: false },
     });
   return { ...scan.result, errors: [...failures], ...(replacedProjects.length > 0 && { replacedProjects }) };

@@ -5,6 +5,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { findMissingCapabilities } from '@quorate/core/placement/capabilities';
 import { getDeviceCapabilities } from '@quorate/core/placement/devices';
+import { advice, step } from '@quorate/core/steps/advice';
 import { LOCAL_POOL } from '@quorate/core/storage/pool-types';
 import { backupCalls } from '@quorate/core/vm-backups/backup-calls';
 import { getSlot } from '@quorate/core/vms/vm';
@@ -93,7 +94,7 @@ const runBootTest = async (
   }
   throw new AppError('NODE_UNSCHEDULABLE', {
     message: `cannot run a boot test of the VM backup: ${reason}`,
-    hint: `The backup is kept. Prepare or trust a host, and then run "quorate backup verify ${record.id}".`,
+    hint: advice`The backup is kept. Prepare or trust a host, and then run ${step('verify-vm-backup', record.id)}.`,
   });
 };
 
@@ -119,7 +120,7 @@ export const verifyBackup = async (deps: BackupsDeps, { id, scope }: Request, ru
   throw new AppError('BACKUP_VERIFICATION_FAILED', {
     message: `backup ${id} of VM ${name} failed verification: ${message}`,
     ...(isRepositoryCorrupt && {
-      hint: `The backup repository is corrupt. Run "quorate backup create ${name}" to store the VM's data again.`,
+      hint: advice`The backup repository is corrupt. Run ${step('back-up-vm', name)} to store the VM's data again.`,
     }),
   });
 };

@@ -9,6 +9,7 @@ import { usePageContext } from '../../components/page-context';
 import { StatusMessage } from '../../components/status-line';
 import { capitalizeSentence, formatList } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import type { BackupVerdict } from './backup-verdict';
@@ -151,7 +152,12 @@ const renderFixAction = (code: BackupCheckCode, replicas: BackupStatus['replicas
       return <TakeSnapshotButton replica={null} variant="primary" size="small" />;
     case 'RECOVERY_KIT_MISSING':
       return (
-        <Button size="small" icon={LifeBuoy} variant="primary" onClick={() => navigate('/recovery?kit=new')}>
+        <Button
+          size="small"
+          icon={LifeBuoy}
+          variant="primary"
+          onClick={() => navigate(pageLink('/recovery', { kit: 'new' }))}
+        >
           Create recovery kit
         </Button>
       );

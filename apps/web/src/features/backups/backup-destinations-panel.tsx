@@ -9,6 +9,7 @@ import { RelativeTime } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { capitalizeSentence, formatBytes, formatSpan } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
@@ -83,7 +84,7 @@ export const ClusterBackupDestinations = () => {
       <OperationsPanel
         trackedJobId={params.get('job')}
         onDismiss={() => updateParams({ job: null })}
-        onOpen={(name) => navigate(`/backups?name=${name}`)}
+        onOpen={(name) => navigate(pageLink('/backups', { name }))}
       />
     </>
   );

@@ -3,6 +3,7 @@ import { useQuery } from '@tanstack/react-query';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
+import { pageLink } from '../../lib/page-link';
 import { LIVE_SLOW } from '../../lib/query-options';
 
 /**
@@ -17,7 +18,7 @@ export const BrowseLatestLink = () => {
   if (latest === undefined) return null;
   return (
     <PageLink
-      href={`/backups?browse=${latest.name}`}
+      href={pageLink('/backups', { browse: latest.name })}
       className="py-1 text-xs whitespace-nowrap text-soft underline decoration-field underline-offset-4 hover:text-ink"
     >
       Browse latest cluster backup

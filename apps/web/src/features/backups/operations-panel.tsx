@@ -5,6 +5,7 @@ import { useEffect } from 'react';
 import { JobPhaseLabel } from '../../components/jobs/job-phase';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
+import { pageLink } from '../../lib/page-link';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
 import { ProgressBar } from '../../ui/progress-bar';
@@ -83,7 +84,7 @@ const OperationItem = ({ job, onDismiss, onOpen }: OperationItemProps) => {
           </Button>
         )}
         <PageLink
-          href={`/jobs?id=${job.id}`}
+          href={pageLink('/jobs', { id: job.id })}
           className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink"
         >
           View job

@@ -10,6 +10,7 @@ import { PageLink } from '../../components/page-link';
 import { useApi, useServing, useTRPC } from '../../lib/api-context';
 import { formatCount } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { downloadUrl } from '../../lib/save-file';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Button } from '../../ui/button';
@@ -86,7 +87,7 @@ const describeVerification = (snapshot: Snapshot): string => {
 
 const JobsLink = ({ kind, children }: { readonly kind: string; readonly children: ReactNode }) => (
   <PageLink
-    href={`/jobs?kind=${kind}`}
+    href={pageLink('/jobs', { kind })}
     className="text-soft underline decoration-field underline-offset-4 hover:text-ink"
   >
     {children}
@@ -102,11 +103,7 @@ const RestoreClusterButton = ({ name, isBroken }: { readonly name: string; reado
     (isRestoreRunning ? 'A restore is in progress.' : null) ??
     (isBroken ? 'This backup cannot be restored because all of its copies failed verification.' : null);
   return (
-    <Button
-      icon={TimerReset}
-      disabledReason={reason}
-      onClick={() => navigate(`/backups?restore=${encodeURIComponent(name)}`)}
-    >
+    <Button icon={TimerReset} disabledReason={reason} onClick={() => navigate(pageLink('/backups', { restore: name }))}>
       Restore cluster…
     </Button>
   );
@@ -132,13 +129,17 @@ const BrowseButtons = ({ name }: { readonly name: string }) => {
     : `This action requires the operator role. Your role is ${currentUser.role}.`;
   return (
     <>
-      <Button icon={FolderSearch} disabledReason={disabledReason} onClick={() => navigate(`/backups?browse=${name}`)}>
+      <Button
+        icon={FolderSearch}
+        disabledReason={disabledReason}
+        onClick={() => navigate(pageLink('/backups', { browse: name }))}
+      >
         Browse
       </Button>
       <Button
         icon={GitCompare}
         disabledReason={disabledReason}
-        onClick={() => navigate(`/backups?browse=${name}&view=compare`)}
+        onClick={() => navigate(pageLink('/backups', { browse: name, view: 'compare' }))}
       >
         Compare
       </Button>

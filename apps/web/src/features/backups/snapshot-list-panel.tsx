@@ -12,6 +12,7 @@ import { PageLink } from '../../components/page-link';
 import { TimeText } from '../../components/time-text';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { formatBytes, formatList, formatPlural } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import type { QueryChanges } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
 import { Empty } from '../../ui/empty';
@@ -207,7 +208,7 @@ const SnapshotRow = ({ snapshot, onOpen }: SnapshotRowProps) => {
       <span className="tabular-nums">{formatBytes(snapshot.sizeBytes)}</span>
       {canBrowse && (
         <PageLink
-          href={`/backups?browse=${name}`}
+          href={pageLink('/backups', { browse: name })}
           aria-label={`Browse ${name}`}
           className="relative inline-flex min-h-6 items-center rounded-sm font-medium text-accent hover:underline"
         >

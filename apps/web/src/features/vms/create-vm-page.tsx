@@ -32,6 +32,7 @@ import {
 } from '../../lib/compute-queries';
 import { useLeaveGuard } from '../../lib/leave-guard';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { ProjectScope, useProject, useProjectOptions, useProjects, useRoles } from '../../lib/project-context';
 import { getFullName, withFullName } from '../../lib/resources';
 import { Button } from '../../ui/button';
@@ -301,7 +302,7 @@ const SummaryPanel = ({ disabledReason, mutation, children }: SummaryPanelProps)
           Start the VM after creating it
         </FormCheckbox>
         <div className="flex justify-end gap-2">
-          <Button onClick={() => navigate('/vms')}>Cancel</Button>
+          <Button onClick={() => navigate(pageLink('/vms'))}>Cancel</Button>
           <Button type="submit" variant="primary" icon={Plus} disabledReason={disabledReason} busy={mutation.isPending}>
             {watch('start') ? 'Create and start' : 'Create'}
           </Button>

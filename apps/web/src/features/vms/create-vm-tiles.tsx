@@ -7,6 +7,7 @@ import { FormSelect, FormText } from '../../components/form/fields';
 import { OsLogo } from '../../components/os-logo';
 import { PageLink } from '../../components/page-link';
 import { useAllowedPools, useNodes } from '../../lib/compute-queries';
+import { pageLink } from '../../lib/page-link';
 import { SelectField } from '../../ui/select-field';
 import { Section } from './create-vm-sections';
 import { groupImageChoices, type LabeledChoice } from './image-choices';
@@ -40,7 +41,7 @@ export const ImageSection = ({ choices }: { readonly choices: readonly LabeledCh
   };
   const options = selected?.choices.map(({ name, label }) => ({ value: name, label })) ?? [];
   const addImage = (
-    <PageLink href="/images?new=1" className={`ml-auto text-xs ${LINK_CLASSES}`}>
+    <PageLink href={pageLink('/images', { new: true })} className={`ml-auto text-xs ${LINK_CLASSES}`}>
       Add a custom image
     </PageLink>
   );

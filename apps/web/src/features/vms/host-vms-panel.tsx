@@ -7,6 +7,7 @@ import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
 import { useTRPC } from '../../lib/api-context';
 import { formatBytes } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { useProjectOptions } from '../../lib/project-context';
 import { LIVE, PAGINATED } from '../../lib/query-options';
 import { getFullName } from '../../lib/resources';
@@ -49,7 +50,7 @@ export const HostVmsPanel = ({ node }: { readonly node: string }) => {
       title="VMs"
       note={project && `Project ${project}`}
       actions={
-        <PageLink href={`/vms?node=${encodeURIComponent(node)}`} className={`text-xs ${LINK_CLASSES}`}>
+        <PageLink href={pageLink('/vms', { node })} className={`text-xs ${LINK_CLASSES}`}>
           Manage in the VM list
         </PageLink>
       }

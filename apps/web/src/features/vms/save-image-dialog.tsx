@@ -11,6 +11,7 @@ import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { withFullName } from '../../lib/resources';
 
 /** Saves a disk of a stopped VM as an image, and then opens the job, which shows the progress and any error. */
@@ -23,7 +24,7 @@ export const SaveImageDialog = ({ vm, onClose }: { readonly vm: Vm; readonly onC
   });
   const save = useComputeMutation({
     run: api.images.create.mutate,
-    onSuccess: ({ jobId }) => navigate(`/jobs?id=${jobId}`),
+    onSuccess: ({ jobId }) => navigate(pageLink('/jobs', { id: jobId })),
   });
   const disks = listVmDisks(vm)
     .filter(({ isAttached }) => isAttached)

@@ -7,6 +7,7 @@ import { PageLink } from '../../components/page-link';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
+import { pageLink } from '../../lib/page-link';
 import { LIVE, PAGINATED } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Empty } from '../../ui/empty';
@@ -70,7 +71,7 @@ const ActivityRow = ({ at, source, user, summary, detail, changes, job, error }:
         )}
         {job?.phase && (
           <PageLink
-            href={`/jobs?id=${job.id}`}
+            href={pageLink('/jobs', { id: job.id })}
             title="View the job"
             className="ml-auto flex min-h-6 items-center text-xs hover:underline"
           >

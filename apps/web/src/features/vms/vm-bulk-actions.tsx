@@ -1,7 +1,7 @@
 // The actions on the selected VMs of the list.
 
 import { canManageProject } from '@quorate/core/access/project-access';
-import { PlanVmActionInputSchema, type VmAction } from '@quorate/core/api/vm-plans';
+import { PlanVmActionInputSchema, toRejectionError, type VmAction } from '@quorate/core/api/vm-plans';
 import type { Vm } from '@quorate/core/api/vms';
 import { ComputeNameSchema } from '@quorate/core/vms/vm';
 import { keepPreviousData, skipToken, useQuery } from '@tanstack/react-query';
@@ -26,6 +26,7 @@ import { toLabels, validateLabelText } from '../../components/form/label-draft';
 import { usePageContext } from '../../components/page-context';
 import { ProtectDialog } from '../../components/protect-dialog';
 import { type ApiClient, useApi, useTRPC } from '../../lib/api-context';
+import { toApiFailure } from '../../lib/api-failure';
 import { useRefreshCompute } from '../../lib/compute-queries';
 import { capitalizeSentence, formatCount, formatPlural } from '../../lib/format';
 import { useRoles } from '../../lib/project-context';
@@ -35,7 +36,6 @@ import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { TextField } from '../../ui/text-field';
 import { findUnusedName } from './vm-draft';
-import { describeRejection } from './vm-plan';
 
 /** A text that the user enters once for all VMs. `validate` returns null if the text is valid. */
 type Field = {
@@ -239,7 +239,7 @@ const useBulkPlan = (vms: readonly Vm[], action: object | null, isStarted: boole
   const rows = vms.map((vm) => {
     const name = getFullName(vm);
     const { rejection, effects } = query.data?.vms.find((plan) => plan.name === name) ?? {};
-    const error = names.includes(name) ? rejection && describeRejection(rejection) : NO_ROLE;
+    const error = names.includes(name) ? rejection && toApiFailure(toRejectionError(rejection)).message : NO_ROLE;
     return { vm, key: name, name, detail: effects?.join(' '), error: error ?? undefined };
   });
   const included = rows.filter(({ error }) => error === undefined);

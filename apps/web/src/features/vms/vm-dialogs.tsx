@@ -19,6 +19,7 @@ import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
 import { formatBytes } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { CopyFields } from './copy-fields';
 import { DISK_MESSAGE, findUnusedName, GIB, gibToBytes } from './vm-draft';
 import { useVmPlan } from './vm-plan';
@@ -81,7 +82,7 @@ export const DeleteDialog = ({ vm, onClose }: Props) => {
       errorTitle="Failed to delete the VM"
       onDone={() => {
         onClose();
-        if (new URLSearchParams(location.search).has('name')) navigate('/vms');
+        if (new URLSearchParams(location.search).has('name')) navigate(pageLink('/vms'));
       }}
       onClose={onClose}
     >

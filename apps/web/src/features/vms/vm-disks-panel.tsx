@@ -1,4 +1,5 @@
 /** The panels for disks and CD drives on the Hardware tab of a VM. */
+
 import type { Vm } from '@quorate/core/api/vms';
 import { getBlockedReason, type VmOperation } from '@quorate/core/descriptions/blocked-operations';
 import {
@@ -14,6 +15,7 @@ import { type ReactNode, useState } from 'react';
 import { ClusterLink, RowButton } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
 import { formatBytes } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
@@ -47,7 +49,7 @@ const DISK_COLUMNS: readonly Column<ListedDisk>[] = [
   },
   { header: 'Serial number', truncate: 'narrow', cell: ({ serial }) => serial },
   { header: 'Limits', cell: (disk) => describeDiskLimits(disk) ?? NONE },
-  { header: 'Pool', cell: ({ pool }) => <ClusterLink href={`/storage?name=${pool}`}>{pool}</ClusterLink> },
+  { header: 'Pool', cell: ({ pool }) => <ClusterLink href={pageLink('/storage', { name: pool })}>{pool}</ClusterLink> },
   { header: 'Volume', truncate: 'narrow', cell: ({ volume }) => volume },
   { header: 'Image', truncate: 'narrow', cell: ({ image }) => image ?? NONE },
 ];

@@ -1,5 +1,6 @@
 import type { Labels } from '@quorate/core/resources/metadata';
 import { PageLink } from '../../components/page-link';
+import { pageLink } from '../../lib/page-link';
 
 type VmLabelsProps = {
   readonly labels: Labels;
@@ -20,7 +21,7 @@ export const VmLabels = ({ labels, limit }: VmLabelsProps) => {
       {terms.slice(0, limit).map((term) => (
         <PageLink
           key={term}
-          href={`/vms?selector=${encodeURIComponent(term)}`}
+          href={pageLink('/vms', { selector: term })}
           title={term}
           className="truncate rounded-md border border-line bg-raised px-1.5 leading-5.5 hover:border-field"
         >

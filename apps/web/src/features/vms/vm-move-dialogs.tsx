@@ -22,6 +22,7 @@ import { PageLink } from '../../components/page-link';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
 import { replaceQuery } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { ProjectScope, useProjects } from '../../lib/project-context';
 import { LIVE } from '../../lib/query-options';
 import { InitialFocus } from '../../ui/dialog';
@@ -164,8 +165,8 @@ const NetworkFields = ({ vm, control }: NetworkFieldsProps) => {
 
 /** The pages that do the same as a command in a hint. Only administrators move VMs, and they may open all pages. */
 const REMEDY_PAGES = [
-  { command: 'quorate image set', action: 'make the image public', label: 'Images', href: '/images' },
-  { command: 'quorate project set', action: 'edit the project', label: 'Projects', href: '/projects' },
+  { command: 'quorate image set', action: 'make the image public', label: 'Images', href: pageLink('/images') },
+  { command: 'quorate project set', action: 'edit the project', label: 'Projects', href: pageLink('/projects') },
 ] as const;
 
 const MovePreview = ({ plan }: { readonly plan: VmMovePlan }) => (

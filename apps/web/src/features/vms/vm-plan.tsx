@@ -1,23 +1,18 @@
 // Shows the server's plan in a dialog: what the action would do to the VM, or why the action is not possible.
 
-import { PlanVmActionInputSchema, type VmAction, type VmPlan } from '@quorate/core/api/vm-plans';
+import { PlanVmActionInputSchema, toRejectionError, type VmAction, type VmPlan } from '@quorate/core/api/vm-plans';
 import type { Vm } from '@quorate/core/api/vms';
 import { keepPreviousData, skipToken, type UseQueryResult, useIsMutating, useQuery } from '@tanstack/react-query';
 import { Consequences } from '../../components/consequences';
-import { ReadFailure } from '../../components/failure-notice';
+import { FailureNotice, ReadFailure } from '../../components/failure-notice';
 import { useTRPC } from '../../lib/api-context';
-import { capitalizeSentence } from '../../lib/format';
+import { toApiFailure } from '../../lib/api-failure';
 import { LIVE } from '../../lib/query-options';
-import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
 
 /** Returns the options of a plan's query. It pauses during a request, which it would otherwise report as a conflict. */
 export const usePlanOptions = () =>
   ({ ...LIVE, enabled: useIsMutating() === 0, placeholderData: keepPreviousData, retry: false, gcTime: 0 }) as const;
-
-/** Returns the reason of a rejection as a sentence. */
-export const describeRejection = ({ message }: { readonly message: string }): string =>
-  capitalizeSentence(message.endsWith('.') ? message : `${message}.`);
 
 /**
  * Returns the dialog's `content`, and the `disabledReason` of its button. A plan that cannot be loaded does not block
@@ -26,20 +21,17 @@ export const describeRejection = ({ message }: { readonly message: string }): st
 export const showPlan = (query: UseQueryResult<VmPlan | undefined, unknown>) => {
   const { rejection, effects = [] } = query.data ?? {};
   const isCurrent = !query.isPlaceholderData && !query.isError;
+  const failure = rejection && isCurrent ? toApiFailure(toRejectionError(rejection)) : null;
   const content = (
     <>
       {query.isLoading && <Skeleton className="h-10" />}
       <ReadFailure error={query.error} subject="The preview" hasStaleData={query.data !== undefined} />
       {effects.length > 0 && <Consequences lines={effects} />}
-      {rejection && isCurrent && (
-        <Notice tone="warning" role="status" title="This is not possible now">
-          <p className="wrap-anywhere">{describeRejection(rejection)}</p>
-        </Notice>
-      )}
+      {failure && <FailureNotice tone="warning" failure={failure} errorTitle="This is not possible now" />}
     </>
   );
   const loadingReason = query.isLoading ? 'The preview is loading.' : null;
-  return { content, disabledReason: rejection && isCurrent ? describeRejection(rejection) : loadingReason };
+  return { content, disabledReason: failure?.message ?? loadingReason };
 };
 
 /** Follows the plan of an action on one VM, and returns it like `showPlan`. An invalid or null action has no plan. */

@@ -19,6 +19,7 @@ import { RelativeTime } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { usePools, useSafety, useSecurityGroups, useVmBackups } from '../../lib/compute-queries';
 import { capitalizeSentence } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { useIsMember } from '../../lib/project-context';
 import { LIVE } from '../../lib/query-options';
 import { findResource } from '../../lib/resources';
@@ -140,7 +141,9 @@ const Failover = ({ vm, actions }: VmPanelProps) => {
   const localPool = [...vm.status.disks, ...(vm.status.unusedDisks ?? [])].find(
     ({ pool }) => findResource(pools, pool)?.spec.shared === false,
   )?.pool;
-  const poolFix = !pools?.some(({ spec }) => spec.shared) && <FixLink href="/storage?new=1">Add a shared pool</FixLink>;
+  const poolFix = !pools?.some(({ spec }) => spec.shared) && (
+    <FixLink href={pageLink('/storage', { new: true })}>Add a shared pool</FixLink>
+  );
   const fix = localPool === undefined ? <FixButton action={haAction}>Enable HA…</FixButton> : !isMember && poolFix;
   return (
     <Verdict
@@ -298,7 +301,11 @@ const SecurityGroups = ({ vmName }: { readonly vmName: string }) => {
   );
   if (matches.length === 0)
     return (
-      <Verdict tone="neutral" label="None" fix={<FixLink href="/networks?tab=security-groups">Choose a group</FixLink>}>
+      <Verdict
+        tone="neutral"
+        label="None"
+        fix={<FixLink href={pageLink('/networks', { tab: 'security-groups' })}>Choose a group</FixLink>}
+      >
         Accepts all traffic from its networks.
       </Verdict>
     );

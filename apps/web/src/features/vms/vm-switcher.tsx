@@ -3,6 +3,7 @@ import { searchInput } from '../../components/list-search';
 import { PageLink } from '../../components/page-link';
 import { formatCount } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { pageLink, type VmTab } from '../../lib/page-link';
 import { getFullName } from '../../lib/resources';
 import { useMediaQuery } from '../../lib/use-media-query';
 import { useQueryParams } from '../../lib/use-query-params';
@@ -19,10 +20,10 @@ const VIEW_PARAMS = ['tab', 'console', 'range', 'from', 'to'];
 /** Returns the path of a VM's page with the view that `query` describes. */
 export const toSameView = (
   query: URLSearchParams,
-  changes: { readonly name?: string; readonly tab?: string },
+  changes: { readonly name?: string; readonly tab?: VmTab },
 ): string => {
   const kept = [...query].filter(([key]) => key === 'name' || VIEW_PARAMS.includes(key));
-  return `/vms?${new URLSearchParams({ ...Object.fromEntries(kept), ...changes })}`;
+  return pageLink('/vms', { ...Object.fromEntries(kept), ...changes });
 };
 
 /** Lists the VMs next to the page of the VM `current`, or in a drop-down list if the window is narrow. */

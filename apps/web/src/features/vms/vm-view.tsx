@@ -9,6 +9,7 @@ import { OsLogo } from '../../components/os-logo';
 import { PageLink } from '../../components/page-link';
 import { PageTabs } from '../../components/page-tabs';
 import { PageTitle } from '../../components/page-title';
+import { pageLink } from '../../lib/page-link';
 import { useIsMember } from '../../lib/project-context';
 import { NARROW_SCREEN, useMediaQuery } from '../../lib/use-media-query';
 import { useQueryParams } from '../../lib/use-query-params';
@@ -89,7 +90,7 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
   return (
     <>
       <PageTitle
-        parent={isWindow ? undefined : { href: '/vms', label: 'VMs' }}
+        parent={isWindow ? undefined : { href: pageLink('/vms'), label: 'VMs' }}
         title={name}
         badge={<Badges vm={vm} />}
         actions={vm && <ActionBar vm={vm} actions={actions} />}
@@ -97,7 +98,7 @@ export const VmView = ({ name, createdVm, charts }: VmViewProps) => {
       {isMissing ? (
         <Empty icon={Monitor} title={`VM ${name} does not exist`}>
           {lastTask?.kind === 'vm.create' && (
-            <PageLink href="/vms?new=1" className={LINK_CLASSES}>
+            <PageLink href={pageLink('/vms', { new: true })} className={LINK_CLASSES}>
               Back to the Create VM page
             </PageLink>
           )}

@@ -10,6 +10,7 @@ import { CreateInProject } from '../../components/project-components';
 import { useNodes } from '../../lib/compute-queries';
 import { formatBytes, formatPlural } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { useIsMember } from '../../lib/project-context';
 import { getFullName } from '../../lib/resources';
 import { Button } from '../../ui/button';
@@ -79,7 +80,7 @@ const CreateButton = ({ children }: { readonly children: string }) => (
     variant="primary"
     icon={Plus}
     disabledReason={useCreateDisabledReason()}
-    onClick={() => navigate('/vms?new=1')}
+    onClick={() => navigate(pageLink('/vms', { new: true }))}
   >
     {children}
   </Button>
@@ -93,7 +94,11 @@ export const AddVmButtons = () => {
   const [isImporting, setIsImporting] = useState(false);
   return (
     <>
-      <Button icon={FileDiff} disabledReason={disabledReasonFor('developer')} onClick={() => navigate('/apply')}>
+      <Button
+        icon={FileDiff}
+        disabledReason={disabledReasonFor('developer')}
+        onClick={() => navigate(pageLink('/apply'))}
+      >
         Apply manifest
       </Button>
       {!isMember && (

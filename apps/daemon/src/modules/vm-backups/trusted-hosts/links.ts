@@ -1,9 +1,11 @@
 /** Makes this replica reachable like a node, under the name `THIS_REPLICA`. See DESIGN.md. */
+
 import type { Duplex } from 'node:stream';
 import { getAgentDir } from '@quorate/agent/agent-dir';
 import { createLinks, type NodeLinks } from '@quorate/agent/client/links';
 import type { StandaloneSettings } from '@quorate/agent/repositories/standalone';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { raceAbort } from '@quorate/kit/abort';
 import type { Wire } from '@quorate/kit/wire';
 import type { ServiceContext } from '../../../platform/context';
@@ -27,7 +29,7 @@ const getSettings = ({ config, paths, searchPath, self }: LinksContext): Standal
 const resticMissingError = ({ self }: LinksContext): AppError =>
   new AppError('RESTIC_MISSING', {
     message: `this operation requires restic on a trusted host, and neither host ${self().name} nor a trusted host has it`,
-    hint: 'Run "apt install restic" on every control plane host, or trust a host that has restic with "quorate host set --trust NAME".',
+    hint: advice`Run "apt install restic" on every control plane host, or trust a host that has restic with ${step('trust-host', null, 'NAME')}.`,
     data: { isFinal: true },
   });
 

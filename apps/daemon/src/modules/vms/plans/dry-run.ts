@@ -1,8 +1,10 @@
 /** Plans a request by running the API method that performs it, up to the point where that method would write. */
+
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import type { VmPlan } from '@quorate/core/api/vm-plans';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { stepsOf } from '@quorate/core/steps/advice';
 import type { Effects } from '../../../platform/store/txn';
 import type { RequestContext } from '../state/tasks';
 
@@ -47,6 +49,6 @@ export const toPlan = async (name: string, effects: Promise<string[]>, signal: A
   } catch (error) {
     if (signal.aborted || !isAppError(error)) throw error;
     const { code, message, hint } = error;
-    return { name, rejection: { code, message, hint }, effects: [] };
+    return { name, rejection: { code, message, hint, ...stepsOf(error) }, effects: [] };
   }
 };

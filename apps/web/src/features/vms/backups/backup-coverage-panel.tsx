@@ -10,6 +10,7 @@ import { PageLink } from '../../../components/page-link';
 import { StatusMessage } from '../../../components/status-line';
 import { RelativeTime } from '../../../components/time-text';
 import { useTRPC } from '../../../lib/api-context';
+import { pageLink } from '../../../lib/page-link';
 import { useProjectOptions } from '../../../lib/project-context';
 import { LIVE, PAGINATED } from '../../../lib/query-options';
 import { useQueryParams } from '../../../lib/use-query-params';
@@ -131,7 +132,7 @@ export const MissingBackupsNotice = () => {
       <p>
         {data.vms.map(({ name }) => name).join(', ')}
         {count > data.vms.length && ` and ${count - data.vms.length} more`}.{' '}
-        <PageLink href="/backups?tab=policies&without=backup" className={LINK_CLASSES}>
+        <PageLink href={pageLink('/backups', { tab: 'policies', without: 'backup' })} className={LINK_CLASSES}>
           Show VMs without a backup
         </PageLink>
       </p>
@@ -157,12 +158,12 @@ const isScheduled = ({ policies, schedules }: VmCoverage): boolean => policies.l
 const PolicyLinks = ({ vm: { policies, schedules } }: { readonly vm: VmCoverage }) => (
   <span className="inline-flex gap-x-2">
     {policies.map((name) => (
-      <PageLink key={name} href="/backups?tab=policies" className={LINK_CLASSES}>
+      <PageLink key={name} href={pageLink('/backups', { tab: 'policies' })} className={LINK_CLASSES}>
         {name}
       </PageLink>
     ))}
     {schedules.map((name) => (
-      <ClusterLink key={name} href={`/jobs?tab=schedules&search=${name}`}>
+      <ClusterLink key={name} href={pageLink('/jobs', { tab: 'schedules', search: name })}>
         schedule {name}
       </ClusterLink>
     ))}

@@ -20,6 +20,7 @@ import { useApi, useTRPC } from '../../../lib/api-context';
 import { useComputeMutation } from '../../../lib/compute-queries';
 import { describeTiming } from '../../../lib/describe-timing';
 import { capitalizeSentence } from '../../../lib/format';
+import { pageLink } from '../../../lib/page-link';
 import { ProjectScope, useProjectOptions } from '../../../lib/project-context';
 import { LIVE } from '../../../lib/query-options';
 import { toUpdateInput } from '../../../lib/resources';
@@ -58,7 +59,7 @@ const COLUMNS: readonly Column<VmBackupPolicy>[] = [
     truncate: 'narrow',
     cell: (policy) => (
       <PageLink
-        href={`/backups?tab=policies&selector=${encodeURIComponent(policy.spec.selector)}`}
+        href={pageLink('/backups', { tab: 'policies', selector: policy.spec.selector })}
         className={LINK_CLASSES}
       >
         {policy.status.vmCount} ({describeVms(policy)})
@@ -212,7 +213,7 @@ const Failures = ({ policy: { metadata, status } }: { readonly policy: VmBackupP
       <summary className="w-fit rounded-sm py-1 text-critical select-none">Failures of {metadata.fullName}</summary>
       {status.lastRun.failures.map(({ vm, jobId, message }) => (
         <p key={jobId} className="pb-1 wrap-anywhere">
-          <PageLink href={`/jobs?id=${jobId}`} className={LINK_CLASSES}>
+          <PageLink href={pageLink('/jobs', { id: jobId })} className={LINK_CLASSES}>
             {vm}
           </PageLink>
           : {message}

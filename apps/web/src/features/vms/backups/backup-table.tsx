@@ -6,6 +6,7 @@ import { RowButton, VmLink } from '../../../components/compute-components';
 import { usePageContext } from '../../../components/page-context';
 import { TimeText } from '../../../components/time-text';
 import { capitalizeSentence, formatBytes } from '../../../lib/format';
+import { pageLink } from '../../../lib/page-link';
 import { ActionMenu } from '../../../ui/action-menu';
 import { CopyBlock } from '../../../ui/copy-block';
 import { DataTable } from '../../../ui/data-table';
@@ -31,8 +32,7 @@ const OUTCOMES = {
 } as const;
 
 /** Returns the URL of a folder in a backup. */
-export const toBackupFilesHref = (id: string, path = '/'): string =>
-  `/backups?${new URLSearchParams({ files: id, path })}`;
+export const toBackupFilesHref = (id: string, path = '/'): string => pageLink('/backups', { files: id, path });
 
 export const BackupTable = ({ backups, showVmName, limit, onAction }: BackupTableProps) => (
   <DataTable

@@ -20,6 +20,7 @@ import { RelativeTime } from '../../../components/time-text';
 import { useApi, useTRPC } from '../../../lib/api-context';
 import { useComputeMutation, usePools } from '../../../lib/compute-queries';
 import { capitalizeSentence } from '../../../lib/format';
+import { pageLink } from '../../../lib/page-link';
 import { LIVE } from '../../../lib/query-options';
 import { toNameOption } from '../../../lib/resources';
 import { Button } from '../../../ui/button';
@@ -89,7 +90,7 @@ export const SiteRecoveryPanel = () => {
           title={canRead ? 'Site recovery requires an object store' : 'Requires the operator role'}
         >
           {canRead && (
-            <PageLink href="/backups?tab=destinations&policy=edit" className={LINK_CLASSES}>
+            <PageLink href={pageLink('/backups', { tab: 'destinations', policy: 'edit' })} className={LINK_CLASSES}>
               Configure an object store
             </PageLink>
           )}
