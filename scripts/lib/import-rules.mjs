@@ -100,6 +100,8 @@ function checkProjectImport({ location: from }, imported) {
 }
 
 function checkWorkspaces(from, to, { target, typeOnly }) {
+  // The simulator exports nothing, so tests import its files by their paths.
+  if (from.isTest && to.workspace === 'sim') return undefined;
   if (!target.startsWith('@quorate/')) return `import ${to.workspace} by its package name, @quorate/${to.workspace}`;
   if (from.allowedWorkspaces.includes(to.workspace)) return undefined;
   const isApiClient = ['web', 'cli', 'e2e'].includes(from.workspace);

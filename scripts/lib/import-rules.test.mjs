@@ -21,6 +21,14 @@ const FIXTURES = {
 const check = (files) => checkImports(new Map(Object.entries({ ...FIXTURES, ...files })));
 
 describe('the import check', () => {
+  it('reports a cycle of type imports in the simulator', () => {
+    const files = {
+      'sim/src/kernel/a.ts': "import type { B } from './b';",
+      'sim/src/kernel/b.ts': "import type { A } from './a';",
+    };
+    expect(check(files)).toEqual([expect.stringContaining('import cycle: sim/src/kernel/a.ts')]);
+  });
+
   it.each([
     [`${DAEMON}/modules/vms/state/x.ts`, "import { saga } from '../../cluster/join/saga';"],
     [`${DAEMON}/modules/cluster/status/x.ts`, "import { saga } from '../join/saga';"],

@@ -49,6 +49,8 @@ const WORKSPACES = {
   'apps/cli': { imports: ['core', 'client', 'kit', 'pki'] },
   'apps/web': { imports: ['core', 'client'], layers: ['lib', 'ui', 'components', 'features', 'app'] },
   e2e: { imports: ['core', 'client', 'kit', 'host', 'qemu', 'network', 'restic'] },
+  // All of the simulator is test code, which may import its development dependencies.
+  sim: { imports: [] },
 };
 
 /** The source directories of all workspaces, relative to the repository. */
@@ -87,7 +89,7 @@ export function locate(path) {
   const { imports, layers } = WORKSPACES[directory];
   const inside = path.slice(`${directory}/src/`.length);
   const rank = layers?.findIndex((layer) => inside.startsWith(`${layer}/`)) ?? 0;
-  const isTest = /\.test\.tsx?$|\.e2e\.ts$|\/testing\//.test(path);
+  const isTest = /\.test\.tsx?$|\.e2e\.ts$|\/testing\/|^sim\//.test(path);
   return {
     workspace: workspaceName(directory),
     allowedWorkspaces: imports,

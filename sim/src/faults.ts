@@ -1,8 +1,7 @@
 /** The faults of a simulation. Each one starts when it is called, and returns the function that ends it. */
 import type { Server } from './cluster/server';
-import type { Host } from './kernel/host';
+import type { Host, Process } from './kernel/host';
 import { addNetworkFault, type Network, type NetworkFault } from './kernel/network';
-import type { Process } from './kernel/process';
 import { cephClusters } from './models/ceph/cluster';
 import { note, record } from './timeline';
 

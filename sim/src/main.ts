@@ -1,5 +1,6 @@
 /** The simulator's program. It runs the one simulation that its argument requests, and prints the result as JSON. */
 
+import { getCurrentProcess } from './kernel/host';
 import { createRandom } from './kernel/random';
 import { runTasks, schedule, world } from './kernel/world';
 import { printLine, readCpuSeconds } from './node/install';
@@ -13,7 +14,7 @@ const describe = (error: unknown): string => (error instanceof Error ? (error.st
 
 /** The code of a killed process can run until its next `await`, and its errors mean nothing. */
 const onUnhandledError = (error: unknown): void => {
-  if (world.current.exit === null) violate(`unhandled error in ${world.current.name}: ${describe(error)}`);
+  if (world.current.exit === null) violate(`unhandled error in ${getCurrentProcess().name}: ${describe(error)}`);
 };
 
 const simulate = async ({

@@ -1,6 +1,7 @@
 /** The record of a run: its readable timeline, the product's log, and the first violation. */
 import { errorChain } from '@quorate/core/errors/app-error';
 import type { LogFields, Logger, LogMethod } from '@quorate/kit/logger';
+import { getCurrentProcess } from './kernel/host';
 import { world } from './kernel/world';
 import { printLine } from './node/install';
 import { LOG_LEVELS, type Request } from './protocol';
@@ -15,7 +16,7 @@ export const record = {
 };
 
 /** Adds a line to the timeline, with the time in seconds. The default subject is the current host. */
-export const note = (text: string, subject = world.current === world.root ? '' : world.current.host.name): void =>
+export const note = (text: string, subject = world.current === world.root ? '' : getCurrentProcess().host.name): void =>
   printLine(`${(world.nowMs / 1_000).toFixed(3).padStart(9)}  ${subject.padEnd(7)} ${text}`);
 
 /** Fails the run, because a guarantee does not hold. */

@@ -6,8 +6,7 @@ import { openNodeSocket } from '@quorate/client/node-client';
 import type { FetchInit } from '@quorate/client/ports';
 import { createQuorateClient, type QuorateClient } from '@quorate/client/quorate-client';
 import type { AppRouter } from '@quorate/daemon/router';
-import type { Host } from '../kernel/host';
-import { runForever } from '../kernel/process';
+import { type Host, runForever } from '../kernel/host';
 import { callIn, schedule, world } from '../kernel/world';
 import { violate } from '../timeline';
 

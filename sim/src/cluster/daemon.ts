@@ -20,7 +20,7 @@ import { unchangedRelease } from '@quorate/host/testing/unchanged-release';
 import type { Failpoint } from '@quorate/kit/failpoint';
 import { toFilePermissionError } from '@quorate/kit/file-permission-error';
 import { DIRECT } from '@quorate/kit/proxy-settings';
-import type { Process } from '../kernel/process';
+import type { Process } from '../kernel/host';
 import { unmodeled } from '../node/unmodeled';
 import { createTimelineLogger, note } from '../timeline';
 

@@ -1,8 +1,7 @@
 /** A web server that receives the alerts and webhooks of a simulated cluster. */
 import { createServer } from 'node:http';
 import type { AlertMessage } from '@quorate/core/api/alerts';
-import { Host } from '../kernel/host';
-import { runForever } from '../kernel/process';
+import { Host, runForever } from '../kernel/host';
 import type { Cluster } from './cluster';
 
 export const RECEIVER_URL = 'http://10.0.0.2';

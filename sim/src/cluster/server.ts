@@ -1,6 +1,5 @@
 /** A simulated host on which Quorate is installed. */
-import { Host } from '../kernel/host';
-import type { Process } from '../kernel/process';
+import { Host, type Process } from '../kernel/host';
 import { Inode } from '../kernel/volume';
 import type { RunningMember } from '../models/etcd/member';
 import { installEtcd, runningMembers } from '../models/etcd/programs';

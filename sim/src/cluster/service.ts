@@ -1,6 +1,5 @@
 /** A service of a host, which behaves like the systemd units in `deploy/`. */
-import type { Host } from '../kernel/host';
-import type { Process, Program } from '../kernel/process';
+import type { Host, Process, Program } from '../kernel/host';
 import { cancel, schedule, type Task, world } from '../kernel/world';
 
 /** `RestartSec`, `TimeoutStopSec` and `RestartPreventExitStatus` of the units. A status of 0 is no failure. */

@@ -2,10 +2,10 @@
 import { constants } from 'node:fs';
 import { posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { getCurrentProcess } from './host';
 import { findProcEntry } from './proc-files';
-import { systemError } from './process';
+import { systemError } from './system-error';
 import { Inode, type Volume } from './volume';
-import { world } from './world';
 
 export type PathLike = string | Buffer | URL;
 
@@ -31,7 +31,7 @@ let nextDescriptor = 100;
  * @throws `ENOENT`, `ENOTDIR` or `ELOOP` if the parent directory cannot be reached, or `ESRCH` in a killed process.
  */
 export const findEntry = (path: PathLike, syscall: string, followsLink = true): Entry => {
-  const { host, cwd, exit } = world.current;
+  const { host, cwd, exit } = getCurrentProcess();
   const text = path instanceof URL ? fileURLToPath(path) : String(path);
   if (exit !== null) throw systemError('ESRCH', syscall, text);
   let rest = posix.resolve(cwd, text);
@@ -51,7 +51,7 @@ export const findEntry = (path: PathLike, syscall: string, followsLink = true): 
 
 /** Returns the entry, an error code, or the absolute path that a symbolic link leads to. */
 const walk = (absolute: string, followsLink: boolean): Entry | string => {
-  const { mounts, disk } = world.current.host;
+  const { mounts, disk } = getCurrentProcess().host;
   const names = absolute.split('/').filter(Boolean);
   let entry: Entry = { path: '/', directory: disk.root, name: '', inode: disk.root };
   for (const [index, name] of names.entries()) {
@@ -80,7 +80,7 @@ export const requireEntry = (
 /** Returns the volume that contains a path or an open file. The path does not need to exist. */
 export const findVolume = (file: PathLike | number): Volume | undefined => {
   if (typeof file === 'number') return openFiles.get(file)?.file.inode.volume;
-  const { host, cwd } = world.current;
+  const { host, cwd } = getCurrentProcess();
   let path = posix.resolve(cwd, String(file));
   while (!host.mounts.has(path)) path = posix.dirname(path);
   return host.mounts.get(path);
@@ -107,7 +107,7 @@ export const openFile = (path: PathLike, flags: number, mode = 0o666): number =>
   if (entry.inode?.kind === 'file' && (flags & constants.O_TRUNC) !== 0) entry.inode.truncate(0);
   const inode = entry.inode ?? createInode(entry, 'file', mode);
   const fd = nextDescriptor++;
-  const { exitHandlers } = world.current;
+  const { exitHandlers } = getCurrentProcess();
   const close = (): void => {
     openFiles.delete(fd);
     exitHandlers.delete(close);

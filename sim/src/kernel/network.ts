@@ -1,6 +1,5 @@
 /** The simulated network: which hosts reach each other, how long packets take, and TCP on top of that. */
-import type { Host } from './host';
-import type { Process } from './process';
+import type { Host, Process } from './host';
 import { cancel, schedule, type Task, world } from './world';
 
 /** Ceph uses the storage network, and everything else the management network. */

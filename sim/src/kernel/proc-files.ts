@@ -1,8 +1,6 @@
 /** The files below /proc that the product reads. Their formats are those of proc(5). */
-import type { Host } from './host';
-import type { Process } from './process';
+import { getCurrentProcess, type Host, type Process } from './host';
 import { Inode, Volume } from './volume';
-import { world } from './world';
 
 const procVolume = new Volume('proc');
 
@@ -39,14 +37,14 @@ const PROCESS_FILES: Readonly<Record<string, (process: Process) => string>> = {
 
 /** Returns the entry at a path that is relative to /proc, as the current process sees it. */
 export const findProcEntry = (path: string): Inode | undefined => {
-  const { host } = world.current;
+  const { host } = getCurrentProcess();
   if (path === '') {
     const directory = new Inode(procVolume, 'directory', 0o555);
     for (const pid of host.processes.keys()) directory.entries.set(String(pid), directory);
     return directory;
   }
   const [first = '', name] = path.split('/');
-  const process = first === 'self' ? world.current : host.processes.get(Number(first));
+  const process = first === 'self' ? getCurrentProcess() : host.processes.get(Number(first));
   if (process !== undefined && name === undefined) return new Inode(procVolume, 'directory', 0o555);
   const text = process === undefined ? HOST_FILES[path]?.(host) : PROCESS_FILES[name ?? '']?.(process);
   if (text === undefined) return undefined;

@@ -2,7 +2,7 @@
  * A simulated file system in memory. A power cut loses what ext4 can lose with its default options: changes of
  * directories since the last journal commit, and file data that was neither flushed nor written back.
  */
-import { type Program, systemError } from './process';
+import { systemError } from './system-error';
 import { schedule, world } from './world';
 
 /** The default `commit` interval of ext4. Any fsync also commits the journal. */
@@ -35,8 +35,6 @@ export class Inode {
   readonly watchers = new Set<(name: string) => void>();
   /** The target of a symbolic link. */
   target = '';
-  /** The model that runs when this file is executed. */
-  program: Program | null = null;
   source: FileSource | null = null;
   /** The file's bytes. The file is sparse if `size` is larger. Buffers are replaced and never modified. */
   content: Content = { data: EMPTY, size: 0 };

@@ -6,10 +6,17 @@
  * process of any running code. A model must therefore reach another process only through `schedule`, and never by
  * resolving a promise or emitting an event that the other process waits for.
  */
-import type { Process } from './process';
 import { createRandom } from './random';
 
-export type Task = { atMs: number; order: number; run: (() => void) | null; readonly process: Process };
+export type Task = { atMs: number; order: number; run: (() => void) | null; readonly process: TaskOwner };
+
+/** What the event queue needs to know about a process. See `Process` in host.ts. */
+export type TaskOwner = {
+  readonly pid: number;
+  readonly exit: object | null;
+  readonly freezeCount: number;
+  readonly heldTasks: Task[];
+};
 
 /** The wall-clock time at which every simulation starts. */
 export const EPOCH_MS = Date.UTC(2030, 0, 1);
@@ -21,10 +28,10 @@ export const world = {
   seed: 0,
   /** The time since the start of the simulation. */
   nowMs: 0,
-  /** The process whose code is running. */
-  current: undefined as unknown as Process,
+  /** The process whose code is running. `getCurrentProcess` in host.ts returns it with all its fields. */
+  current: undefined as unknown as TaskOwner,
   /** The process that runs scenarios and carries packets. No fault affects it. */
-  root: undefined as unknown as Process,
+  root: undefined as unknown as TaskOwner,
   /** The randomness of the models, such as latencies. */
   random: createRandom(0, 'models'),
   taskCount: 0,
@@ -46,7 +53,7 @@ export const cancel = (task: Task | undefined): void => {
 export const sleep = (delayMs: number): Promise<void> => new Promise((resolve) => void schedule(delayMs, resolve));
 
 /** Runs `work` in another process, and returns its result to the calling one. Never settles if that process dies. */
-export const callIn = <T>(process: Process, work: () => T | Promise<T>): Promise<T> => {
+export const callIn = <T>(process: TaskOwner, work: () => T | Promise<T>): Promise<T> => {
   const caller = world.current;
   return new Promise((resolve, reject) => {
     const run = async (): Promise<void> => {
@@ -88,7 +95,7 @@ const runNextTask = (): void => {
 };
 
 /** Queues the tasks that became due while a process was frozen, in their original order. */
-export const releaseHeldTasks = (process: Process): void => {
+export const releaseHeldTasks = (process: TaskOwner): void => {
   for (const task of process.heldTasks.splice(0)) push(Object.assign(task, { atMs: world.nowMs, order: nextOrder++ }));
 };
 

@@ -1,9 +1,8 @@
 /** A host's BMC, with the programs `ipmitool` and `fence_ipmilan` that reach it. Redfish has no model. */
 import { createHash } from 'node:crypto';
 import { text } from 'node:stream/consumers';
-import { type Host, hosts } from '../kernel/host';
+import { type Host, hosts, type Process, type Program } from '../kernel/host';
 import { canSend } from '../kernel/network';
-import type { Process, Program } from '../kernel/process';
 import { schedule, sleep, world } from '../kernel/world';
 import { note, violate } from '../timeline';
 

@@ -1,7 +1,6 @@
 /** iputils' `ping -nq … -i SECONDS -s BYTES ADDRESS`. Its packets are drawn only when SIGQUIT asks for the totals. */
-import { type Host, hosts } from '../kernel/host';
+import { type Host, hosts, type Program, runForever } from '../kernel/host';
 import { isDropped, MAX_SMALL_PACKET_BYTES } from '../kernel/network';
-import { type Program, runForever } from '../kernel/process';
 import { world } from '../kernel/world';
 
 const runPing: Program = (self) => {

@@ -1,5 +1,4 @@
-import type { Host } from '../kernel/host';
-import type { Program } from '../kernel/process';
+import type { Host, Program } from '../kernel/host';
 import { findProgram } from '../node/child-process';
 
 /** `setpriv [--pdeathsig SIGNAL] … -- COMMAND` becomes the command, which gets the signal when its parent exits. */

@@ -3,8 +3,9 @@ import childProcess from 'node:child_process';
 import { EventEmitter } from 'node:events';
 import { PassThrough, Writable } from 'node:stream';
 import { getOpenFile, requireEntry, writeToFile } from '../kernel/files';
-import { Process, type Program, systemError } from '../kernel/process';
-import { schedule, world } from '../kernel/world';
+import { getCurrentProcess, Process, type Program, programs } from '../kernel/host';
+import { systemError } from '../kernel/system-error';
+import { schedule } from '../kernel/world';
 import { replaceAll } from './unmodeled';
 
 type Stdio = string | number;
@@ -14,7 +15,7 @@ type SpawnOptions = { readonly env?: Process['env']; readonly cwd?: string; read
 export const findProgram = (file: string, searchPath = ''): Program | null => {
   for (const path of file.includes('/') ? [file] : searchPath.split(':').map((directory) => `${directory}/${file}`))
     try {
-      return requireEntry(path, 'spawn').inode.program;
+      return programs.get(requireEntry(path, 'spawn').inode) ?? null;
     } catch {
       // The next directory may contain the program.
     }
@@ -57,14 +58,14 @@ const connectOutput = (child: Process, name: 'stdout' | 'stderr', stdio: Stdio):
     child[name] = { write };
   }
   if (stdio !== 'pipe') return null;
-  const pipe = createPipe(world.current);
+  const pipe = createPipe(getCurrentProcess());
   child[name] = { write: (chunk: string | Uint8Array) => child.exit === null && pipe.write(chunk) };
   child.exitHandlers.add(pipe.end);
   return pipe.readable;
 };
 
 const spawn = (file: string, args: readonly string[], { env, cwd, stdio = 'pipe' }: SpawnOptions = {}) => {
-  const parent = world.current;
+  const parent = getCurrentProcess();
   const program = findProgram(file, (env ?? parent.env).PATH);
   const child = new Process(parent.host, {
     argv: [file, ...args],

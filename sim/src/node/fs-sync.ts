@@ -10,7 +10,7 @@ import {
   requireEntry,
   writeToFile,
 } from '../kernel/files';
-import { systemError } from '../kernel/process';
+import { systemError } from '../kernel/system-error';
 import type { Inode } from '../kernel/volume';
 
 type Options = {

@@ -3,6 +3,7 @@ import { EventEmitter, on } from 'node:events';
 import fs from 'node:fs';
 import promises from 'node:fs/promises';
 import { findVolume, type PathLike, requireEntry } from '../kernel/files';
+import { getCurrentProcess } from '../kernel/host';
 import { schedule, world } from '../kernel/world';
 import { changingCalls, readingCalls } from './fs-sync';
 import { replaceAll } from './unmodeled';
@@ -21,7 +22,7 @@ const findHungVolume = (name: string, [file]: unknown[]) => {
 const toSync =
   (name: string, call: Call): Call =>
   (...args) => {
-    findHungVolume(name, args)?.whenWorking(world.current.freeze());
+    findHungVolume(name, args)?.whenWorking(getCurrentProcess().freeze());
     return call(...args);
   };
 
@@ -30,7 +31,7 @@ const toAsync =
   (name: string, call: Call): AsyncCall =>
   (...args) =>
     new Promise((resolve, reject) => {
-      const process = world.current;
+      const process = getCurrentProcess();
       const run = (): void => {
         try {
           resolve(call(...args));
@@ -101,7 +102,7 @@ const open: AsyncCall = async (...args) => {
 /** Watches the entries of a directory. */
 const watch = (path: PathLike, ...rest: unknown[]) => {
   const { watchers } = requireEntry(path, 'watch').inode;
-  const process = world.current;
+  const process = getCurrentProcess();
   const emitter = new EventEmitter();
   const notify = (name: string) =>
     schedule(0.1, () => watchers.has(notify) && emitter.emit('change', 'rename', name), process);

@@ -5,8 +5,7 @@
 import { setMaxListeners } from 'node:events';
 import { writeSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
-import { Host } from '../kernel/host';
-import { Process } from '../kernel/process';
+import { Host, Process } from '../kernel/host';
 import { world } from '../kernel/world';
 import { installChildProcesses } from './child-process';
 import { installCrypto } from './crypto';

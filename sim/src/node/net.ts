@@ -4,11 +4,11 @@ import http from 'node:http';
 import net from 'node:net';
 import { Duplex } from 'node:stream';
 import { createInode, findEntry } from '../kernel/files';
-import { type Host, hosts } from '../kernel/host';
+import { getCurrentProcess, type Host, hosts, type Process } from '../kernel/host';
 import { canConnect, drawLatencyMs, Endpoint, type Packet } from '../kernel/network';
-import { type Process, systemError } from '../kernel/process';
+import { systemError } from '../kernel/system-error';
 import type { Inode } from '../kernel/volume';
-import { schedule, world } from '../kernel/world';
+import { schedule } from '../kernel/world';
 import { resolveName } from './system';
 import { replace } from './unmodeled';
 
@@ -56,7 +56,7 @@ export class Socket extends Duplex {
   #idleTimer: NodeJS.Timeout | undefined;
   #hasPeerEnded = false;
 
-  constructor({ allowHalfOpen = false, process = world.current, handle = {} } = {}) {
+  constructor({ allowHalfOpen = false, process = getCurrentProcess(), handle = {} } = {}) {
     super({ allowHalfOpen });
     Object.assign(handle, { socket: this });
     this.process = process;
@@ -239,7 +239,7 @@ export const toAddress = ([first, second]: readonly unknown[]): Address => {
 
 /** Reserves an address, and returns its key in `listeners`. Throws like bind(2). */
 const bind = ({ path, host: name, port }: Address): { key: Inode | string; address: Listener['address'] } => {
-  const { host } = world.current;
+  const { host } = getCurrentProcess();
   if (path) {
     const entry = findEntry(path, 'listen');
     if (entry.inode !== undefined) throw systemError('EADDRINUSE', 'listen', path);
@@ -260,7 +260,7 @@ const serverMethods = {
     if (typeof onListening === 'function') this.once('listening', onListening as () => void);
     try {
       const { key, address } = bind(toAddress(args));
-      const process = world.current;
+      const process = getCurrentProcess();
       const stop = (): void => {
         listeners.delete(key);
         listenersByServer.delete(this);

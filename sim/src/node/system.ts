@@ -5,8 +5,8 @@ import { EventEmitter } from 'node:events';
 import { isIP } from 'node:net';
 import os from 'node:os';
 import workerThreads from 'node:worker_threads';
-import { hosts } from '../kernel/host';
-import { systemError } from '../kernel/process';
+import { getCurrentProcess, hosts } from '../kernel/host';
+import { systemError } from '../kernel/system-error';
 import { schedule, world } from '../kernel/world';
 import { replace, replaceAll, unmodeled } from './unmodeled';
 
@@ -22,26 +22,26 @@ const describeAddress = (address: string, prefix: 8 | 24) => ({
 const CPU = { model: 'Simulated CPU', speed: 3_000, times: { user: 0, nice: 0, sys: 0, idle: 0, irq: 0 } };
 
 const hostFunctions = {
-  availableParallelism: () => world.current.host.cpus,
-  cpus: () => Array.from({ length: world.current.host.cpus }, () => CPU),
-  freemem: () => world.current.host.memoryBytes / 2,
-  hostname: () => world.current.host.name,
+  availableParallelism: () => getCurrentProcess().host.cpus,
+  cpus: () => Array.from({ length: getCurrentProcess().host.cpus }, () => CPU),
+  freemem: () => getCurrentProcess().host.memoryBytes / 2,
+  hostname: () => getCurrentProcess().host.name,
   loadavg: () => [0, 0, 0],
   networkInterfaces: () => ({
     lo: [describeAddress('127.0.0.1', 8)],
-    eth0: [describeAddress(world.current.host.address, 24)],
-    eth1: [describeAddress(world.current.host.storageAddress, 24)],
+    eth0: [describeAddress(getCurrentProcess().host.address, 24)],
+    eth1: [describeAddress(getCurrentProcess().host.storageAddress, 24)],
   }),
-  release: () => world.current.host.kernelRelease,
+  release: () => getCurrentProcess().host.kernelRelease,
   tmpdir: () => '/tmp',
-  totalmem: () => world.current.host.memoryBytes,
-  uptime: () => world.current.host.uptimeMs / 1_000,
+  totalmem: () => getCurrentProcess().host.memoryBytes,
+  uptime: () => getCurrentProcess().host.uptimeMs / 1_000,
   userInfo: () => ({ username: 'root', uid: 0, gid: 0, homedir: '/root', shell: '/bin/sh' }),
   version: () => '#1 SMP',
 };
 
 const kill = (pid: number, signal: NodeJS.Signals | 0 = 'SIGTERM'): true => {
-  const target = world.current.exit === null ? world.current.host.processes.get(Math.abs(pid)) : undefined;
+  const target = world.current.exit === null ? getCurrentProcess().host.processes.get(Math.abs(pid)) : undefined;
   if (target === undefined) throw systemError('ESRCH', 'kill');
   if (signal !== 0) target.kill(signal);
   return true;
@@ -51,7 +51,7 @@ const MEMORY_USAGE = { rss: 2 ** 28, heapTotal: 2 ** 27, heapUsed: 2 ** 26, exte
 
 const processFunctions = {
   kill,
-  cwd: () => world.current.cwd,
+  cwd: () => getCurrentProcess().cwd,
   getuid: () => 0,
   getgid: () => 0,
   cpuUsage: () => ({ user: 0, system: 0 }),
@@ -76,7 +76,7 @@ const lookup = async (name: string, { all = false } = {}) => {
 
 /** The simulated code uses UDP sockets only to look up its own source address. */
 const createSocket = () => {
-  let { address } = world.current.host;
+  let { address } = getCurrentProcess().host;
   const socket = new EventEmitter();
   const connect = (_port: number, target: string, onConnect?: () => void): void => {
     if (target.startsWith('127.')) address = '127.0.0.1';
@@ -96,7 +96,7 @@ export const installSystem = (): void => {
   replace(os, hostFunctions);
   replace(process, processFunctions);
   Object.defineProperty(process, 'pid', { get: () => world.current.pid });
-  Object.defineProperty(process, 'env', { get: () => world.current.env });
+  Object.defineProperty(process, 'env', { get: () => getCurrentProcess().env });
   replaceAll('dns/promises', dns, { lookup });
   replace(dgram, { createSocket });
   replace(workerThreads, { Worker });

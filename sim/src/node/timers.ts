@@ -2,6 +2,7 @@
 import { ServerResponse } from 'node:http';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
+import { getCurrentProcess, Process } from '../kernel/host';
 import { cancel, EPOCH_MS, schedule, type Task, world } from '../kernel/world';
 import { replace, replaceAll } from './unmodeled';
 
@@ -11,7 +12,7 @@ type Callback = (...args: unknown[]) => void;
 const IMMEDIATE_MS = 0.01;
 
 class Timer {
-  readonly #process = world.current;
+  readonly #process = getCurrentProcess();
   readonly #run: () => void;
   readonly #delayMs: number;
   #task: Task | undefined;
@@ -84,10 +85,11 @@ const wait = (delayMs: number, value: unknown, { signal }: { readonly signal?: A
     else signal?.addEventListener('abort', abort, { once: true });
   });
 
-const readWallClock = (): number => Math.floor(EPOCH_MS + world.nowMs + (world.current?.host.clockOffsetMs ?? 0));
+const readWallClock = (): number =>
+  Math.floor(EPOCH_MS + world.nowMs + (world.current instanceof Process ? world.current.host.clockOffsetMs : 0));
 
 /** Each process has its own origin, so that code which compares the monotonic clocks of two processes fails. */
-const readMonotonicClock = (): number => world.nowMs - world.current.startedAtMs;
+const readMonotonicClock = (): number => world.nowMs - getCurrentProcess().startedAtMs;
 
 const readNanoseconds = (): bigint => BigInt(Math.round(readMonotonicClock() * 1e6));
 

@@ -8,7 +8,7 @@ import type { Server } from '../cluster/server';
 import { untilTask } from '../cluster/tasks';
 import { createVm, startVmCluster, untilRunning } from '../cluster/vms';
 import { cutPower, freezeHost, killProcess } from '../faults';
-import type { Process } from '../kernel/process';
+import type { Process } from '../kernel/host';
 import { sleep, world } from '../kernel/world';
 import { getBmc } from '../models/bmc';
 import { installHostService } from '../models/host-service/install';

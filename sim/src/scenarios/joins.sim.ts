@@ -4,7 +4,7 @@ import { type Cluster, startCluster } from '../cluster/cluster';
 import type { Server } from '../cluster/server';
 import { installVms } from '../cluster/vms';
 import { atFailpoint, cutPower, freezeProcess, type Repair } from '../faults';
-import { type Process, runForever } from '../kernel/process';
+import { getCurrentProcess, type Process, runForever } from '../kernel/host';
 import { sleep, world } from '../kernel/world';
 import { runEtcd } from '../models/etcd/programs';
 import { MINUTE, SECOND, scenario, until, untilEqual } from '../scenario';
@@ -51,7 +51,7 @@ scenario('a join finishes after a power cut of the admitting host at any step', 
 /** Returns an array that receives the later log lines of a host. */
 const collectLog = (server: Server): string[] => {
   const lines: string[] = [];
-  record.onLog = (line) => void (world.current.host === server && lines.push(line));
+  record.onLog = (line) => void (getCurrentProcess().host === server && lines.push(line));
   return lines;
 };
 

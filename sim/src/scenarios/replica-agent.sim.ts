@@ -8,7 +8,7 @@ import { connectSocket } from '@quorate/qemu/sockets';
 import { runOn } from '../cluster/api';
 import { createVm, startVmCluster, untilRunning } from '../cluster/vms';
 import { cutPower, freezeProcess } from '../faults';
-import type { Process } from '../kernel/process';
+import type { Process } from '../kernel/host';
 import { sleep } from '../kernel/world';
 import { MINUTE, SECOND, scenario, until } from '../scenario';
 

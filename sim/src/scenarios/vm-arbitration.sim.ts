@@ -6,7 +6,7 @@ import type { Cluster } from '../cluster/cluster';
 import type { Server } from '../cluster/server';
 import { createVm, runVmJob, SHARED_POOL, untilNoLeftovers, untilRunning } from '../cluster/vms';
 import { cutPower, delayPackets, freezeHost, freezeProcess, isolate, type Repair } from '../faults';
-import type { Process } from '../kernel/process';
+import type { Process } from '../kernel/host';
 import { sleep, world } from '../kernel/world';
 import type { Guest } from '../models/qemu/guests';
 import { MINUTE, SECOND, scenario, until, untilEqual } from '../scenario';

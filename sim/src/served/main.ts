@@ -8,8 +8,7 @@ import { ADMINISTRATOR, type Cluster } from '../cluster/cluster';
 import { DASHBOARD_DIR } from '../cluster/daemon';
 import type { Server } from '../cluster/server';
 import { sharedVolume } from '../cluster/vms';
-import { hosts } from '../kernel/host';
-import { runForever } from '../kernel/process';
+import { getCurrentProcess, hosts, runForever } from '../kernel/host';
 import { EPOCH_MS, runTasks, schedule, sleep, world } from '../kernel/world';
 import { cephClusters } from '../models/ceph/cluster';
 import { guests } from '../models/qemu/guests';
@@ -82,7 +81,7 @@ const start = async (options: ServedOptions, urls: readonly string[]): Promise<C
 };
 
 const stop = (): void => {
-  for (const host of hosts.values()) if (host !== world.root.host) host.powerOff();
+  for (const host of hosts.values()) if (host.processes.get(world.root.pid) !== world.root) host.powerOff();
   for (const models of [sharedVolume.root.entries, guests, cephClusters]) models.clear();
   interceptor.restoreAll();
   if (state.cluster !== null) state.cluster.isClosed = true;
@@ -145,7 +144,7 @@ const catchUp = async (): Promise<void> => {
 };
 
 const onUnhandledError = (error: unknown): void => {
-  if (world.current.exit === null) violate(`unhandled error in ${world.current.name}: ${describe(error)}`);
+  if (world.current.exit === null) violate(`unhandled error in ${getCurrentProcess().name}: ${describe(error)}`);
 };
 
 record.logLevel = 'error';

@@ -1,7 +1,6 @@
 /** Enqueues jobs that call a web server. Each acknowledged job must exist once, succeed and have its effect. */
 import { createServer } from 'node:http';
-import { Host } from '../kernel/host';
-import { runForever } from '../kernel/process';
+import { Host, runForever } from '../kernel/host';
 import { MINUTE, SECOND, until } from '../scenario';
 import { violate } from '../timeline';
 import { attempt, createWriteLog, type Workload } from './workload';

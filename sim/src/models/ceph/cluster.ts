@@ -6,9 +6,8 @@
  * write all the time, so an OSD that misses a moment of an active group must be recovered.
  */
 import { TIMER_SECONDS } from '@quorate/host/service/ceph/tuning';
-import type { Host } from '../../kernel/host';
+import type { Host, Process } from '../../kernel/host';
 import { canConnect, getPathQuality } from '../../kernel/network';
-import type { Process } from '../../kernel/process';
 import { schedule, world } from '../../kernel/world';
 import { note } from '../../timeline';
 

@@ -1,6 +1,7 @@
 /** How the models of Ceph's clients reach the monitors. */
 import { readFile } from 'node:fs/promises';
 import { CONNECT_TIMEOUT_SECONDS } from '@quorate/host/rados/client';
+import { getCurrentProcess } from '../../kernel/host';
 import { sleep, world } from '../../kernel/world';
 import { type CephCluster, cephClusters } from './cluster';
 import { CephError, type Client, getPool } from './pool';
@@ -31,7 +32,7 @@ export const isAuthorized = ({ users }: CephCluster, login: Client['login']): bo
 
 /** Connects the current process to one of the monitors that a configuration file lists. Throws a `CephError`. */
 export const connect = async (conf: string): Promise<Client> => {
-  const { host } = world.current;
+  const { host } = getCurrentProcess();
   const text = await readFile(conf, 'utf8');
   const user = /^\[client\.(.+)]/.exec(text)?.[1];
   const login = user === undefined ? null : { user, key: findSetting(text, 'key') };

@@ -2,8 +2,9 @@
  * The objects, images and blocklist of a Ceph cluster's pool, and the requests that wait for its OSDs. Images have no
  * exclusive lock, so that only Quorate keeps an old guest from writing.
  */
+
+import { getCurrentProcess, type Process } from '../../kernel/host';
 import { canConnect, canSend, drawLatencyMs } from '../../kernel/network';
-import type { Process } from '../../kernel/process';
 import { schedule, world } from '../../kernel/world';
 import type { DiskData } from '../qemu/images';
 import { type CephCluster, carriesData, isRunning } from './cluster';
@@ -69,14 +70,14 @@ export class Pool {
 
   /** Creates a client for the current process. */
   createClient(login: Client['login']): Client {
-    const { current: process, nowMs: heardAtMs } = world;
+    const process = getCurrentProcess();
     return {
       pool: this,
       login,
       process,
       address: `${process.host.storageAddress}:0/${++this.#lastNonce}`,
       isClosed: false,
-      heardAtMs,
+      heardAtMs: world.nowMs,
     };
   }
 

@@ -1,5 +1,5 @@
 /** The program `rbd`. Clones have no model. */
-import type { Program } from '../../kernel/process';
+import type { Program } from '../../kernel/host';
 import { unmodeled } from '../../node/unmodeled';
 import { connect } from './connect';
 import { CephError, type Pool, type RbdImage } from './pool';

@@ -2,8 +2,7 @@
 import { appendFile, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { APT_SCRIPT } from '@quorate/host/service/updates';
-import type { Host } from '../../kernel/host';
-import type { Process } from '../../kernel/process';
+import type { Host, Process } from '../../kernel/host';
 import { sleep, world } from '../../kernel/world';
 import { unmodeled } from '../../node/unmodeled';
 import { note } from '../../timeline';

@@ -17,7 +17,7 @@ import { exec } from '@quorate/kit/exec';
 import { listenForStop } from '../../cluster/daemon';
 import type { Server } from '../../cluster/server';
 import { Service } from '../../cluster/service';
-import type { Process } from '../../kernel/process';
+import type { Process } from '../../kernel/host';
 import { unmodeled } from '../../node/unmodeled';
 import { createTimelineLogger } from '../../timeline';
 import { installBmc } from '../bmc';

@@ -2,7 +2,7 @@
 import { requestEvacuation } from '@quorate/agent/evacuation';
 import type { Server } from '../../cluster/server';
 import type { Service } from '../../cluster/service';
-import { type Process, type Program, runForever } from '../../kernel/process';
+import { type Process, type Program, runForever } from '../../kernel/host';
 import { schedule, sleep, world } from '../../kernel/world';
 import { unmodeled } from '../../node/unmodeled';
 import { note } from '../../timeline';

@@ -1,5 +1,5 @@
 /** What the guests have done on all hosts. This is where the safety of VMs is checked. */
-import type { Process } from '../../kernel/process';
+import { getCurrentProcess, type Process } from '../../kernel/host';
 import { schedule, world } from '../../kernel/world';
 import { note, violate } from '../../timeline';
 import type { Disk } from './images';
@@ -39,7 +39,7 @@ export class Guest {
   }
 
   /** Records that the guest runs in this process from now on. */
-  start(isBoot: boolean, process = world.current): void {
+  start(isBoot: boolean, process = getCurrentProcess()): void {
     const previous = this.process;
     const failAsDuplicate = () => violate(`VM ${this.name} runs on ${previous?.host.name} and in another process`);
     this.process = process;

@@ -1,6 +1,6 @@
 /** The models of `qemu-img` and `qemu-io`. */
 import { parseArgs } from 'node:util';
-import type { Process, Program } from '../../kernel/process';
+import type { Process, Program } from '../../kernel/host';
 import { sleep, world } from '../../kernel/world';
 import { unmodeled } from '../../node/unmodeled';
 import { type Disk, describeFailure, Image } from './images';

@@ -4,9 +4,8 @@
  */
 import { closeSync, fsyncSync, ftruncateSync, openSync, writeSync } from 'node:fs';
 import { getOpenFile } from '../../kernel/files';
-import type { Process } from '../../kernel/process';
+import { getCurrentProcess, type Process } from '../../kernel/host';
 import type { Inode } from '../../kernel/volume';
-import { world } from '../../kernel/world';
 import { unmodeled } from '../../node/unmodeled';
 
 /** An error that the real program would report too. */
@@ -122,7 +121,7 @@ export class Image extends Disk {
   }
 
   requireUnlocked(lock = '"write"'): this {
-    const { current } = world;
+    const current = getCurrentProcess();
     const isVisible = ({ host, name }: Process) =>
       host === current.host || (this.rejectsOldWriters && name === 'qemu-io');
     if ([...this.#holders].some((other) => other !== current && other.exit === null && isVisible(other)))
@@ -131,12 +130,12 @@ export class Image extends Disk {
   }
 
   lock(): this {
-    this.requireUnlocked().#holders.add(world.current);
+    this.requireUnlocked().#holders.add(getCurrentProcess());
     return this;
   }
 
   unlock(): void {
-    this.#holders.delete(world.current);
+    this.#holders.delete(getCurrentProcess());
   }
 
   close(): void {

@@ -1,8 +1,7 @@
 /** Installs QEMU's programs, and a shell that knows the product's two scripts for VMs. */
 import { existsSync, readFileSync } from 'node:fs';
 import { WATCHDOG_KILL_MARKER } from '@quorate/qemu/exit-report';
-import type { Host } from '../../kernel/host';
-import type { Process, Program } from '../../kernel/process';
+import type { Host, Process, Program } from '../../kernel/host';
 import { sleep } from '../../kernel/world';
 import { sendDescriptor } from '../../node/descriptors';
 import type { Socket } from '../../node/net';

@@ -1,7 +1,7 @@
 /** The model of `qemu-system-x86_64`. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { type Process, runForever } from '../../kernel/process';
+import { type Process, runForever } from '../../kernel/host';
 import { sleep, world } from '../../kernel/world';
 import { connect, type Socket } from '../../node/net';
 import { unmodeled } from '../../node/unmodeled';

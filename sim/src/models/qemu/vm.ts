@@ -1,7 +1,7 @@
 /** The state of one QEMU process: its run state, its disks and its guest. */
 import { appendFileSync } from 'node:fs';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
-import type { Process } from '../../kernel/process';
+import { getCurrentProcess, type Process } from '../../kernel/host';
 import { schedule, world } from '../../kernel/world';
 import { unmodeled } from '../../node/unmodeled';
 import { violate } from '../../timeline';
@@ -27,7 +27,7 @@ export const isRbdNode = ({ file }: NodeOptions): boolean => typeof file === 'ob
 
 /** Whatever its disks contain, the guest boots immediately, keeps writing a counter, and obeys the power button. */
 export class Vm {
-  readonly process: Process = world.current;
+  readonly process: Process = getCurrentProcess();
   readonly nodes = new Map<string, Disk>();
   readonly devices = new Set<Device>();
   /** The files that were passed with `add-fd`, by the number of their set. */
