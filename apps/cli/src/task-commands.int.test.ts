@@ -4,7 +4,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { ClusterShutdown } from '@quorate/core/hosts/shutdown';
 import { restoreReview } from '@quorate/daemon/modules/cluster-restore/review/testing/reviews';
 import { describe, expect, it } from 'vitest';
-import { task } from './testing/samples';
+import { restoreStatus, task } from './testing/samples';
 import { useSimulatedReplica } from './testing/simulated-replica';
 
 const { run: quorate, runForJson: jsonOf, outputOf, getCluster } = useSimulatedReplica({ hasHostService: true });
@@ -96,6 +96,14 @@ describe('quorate cluster shutdown', () => {
 });
 
 describe('quorate cluster restore', () => {
+  it('stops following when the server reports the end, although a host is down', async () => {
+    const id = '00112233445566aa';
+    const replicas = [{ name: 'n2', isReachable: false, phase: null }];
+    await getCluster().spy('restore.undo', { id });
+    await getCluster().spy('restore.status', { restore: restoreStatus({ id, phase: 'done', replicas }) });
+    expect(await outputOf(`cluster restore undo ${id} --yes`)).toMatch(/n2 +unreachable/);
+  });
+
   it('cancels the operation that is in the way only on request, and only if the backup exists', async () => {
     await outputOf('cluster backup create --wait');
     const [{ name }] = (await jsonOf('cluster backup list')).snapshots;

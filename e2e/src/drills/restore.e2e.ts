@@ -64,7 +64,7 @@ describe('restoring three replicas', () => {
     process.stderr.write(`${planned.stdout}\n`);
     expect(planned.stdout).toMatch(/pass +replica +quorate-2/);
     expect(planned.stdout).not.toMatch(/^fail/m);
-    expect(planned.stdout).toMatch(/access\/api-tokens leaked \(\w+\): stays revoked/);
+    expect(planned.stdout).toMatch(/API token leaked \(\w+\): stays revoked/);
   });
 
   it("restores the snapshot's state on every replica", { timeout: 120_000 }, async () => {

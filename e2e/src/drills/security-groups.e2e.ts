@@ -86,7 +86,7 @@ describe.runIf(hasQemu() && hasLinuxImage() && canRunOverlay())('security groups
     );
     await expect.poll(explain, POLL).toMatch(/is denied.*\(late\)/s);
     expect(await runCli('cluster restore status --changes')).toContain(
-      'compute/security-groups/late: newer than the backup',
+      'Security group late: is deleted if rolled back',
     );
     await expectPing('10.92.0.1', 1);
     expect(await guest().run(`ping -c 1 -W 1 ${outside}`)).toContain('0 packets received');

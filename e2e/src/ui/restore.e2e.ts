@@ -121,7 +121,7 @@ test.describe('restoring the cluster in the dashboard', () => {
       'join-tokens',
     );
     await expect(confirmation(page).getByRole('list', { name: 'VMs, rules and credentials' })).toContainText(
-      'join-tokens',
+      'Join token',
     );
     await expect(confirmation(page).getByRole('button', { name: 'Restore', exact: true })).toHaveAccessibleDescription(
       /^Type quorate-/,
@@ -159,7 +159,7 @@ test.describe('restoring the cluster in the dashboard', () => {
   test('returns only the deleted schedule that is rolled back in the review', async ({ page, cluster }) => {
     const review = page.getByRole('region', { name: 'Review of the latest restore' });
     await expect(review).toContainText('On hold');
-    await review.getByRole('checkbox', { name: 'Roll back nightly to the backup' }).check();
+    await review.getByRole('checkbox', { name: 'Roll back Schedule nightly' }).check();
     await checkBothThemes(page, 'review');
     await review.getByRole('button', { name: 'Accept review…' }).click();
     await expect(confirmation(page)).toContainText('You roll back 1 of 2');

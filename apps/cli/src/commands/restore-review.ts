@@ -66,7 +66,7 @@ export const restoreAcceptCommand: CommandFactory = (run) =>
     .argument('[id]', 'ID of the restore that you have reviewed (default: the latest restore)')
     .option(
       '--roll-back <id>',
-      'give this record its state from the backup, or "all" (repeatable)',
+      'roll back the change with this ID, or "all" (repeatable)',
       (id: string, ids: string[] = []) => [...ids, id],
     )
     .option('--yes', 'skip the confirmation prompt')

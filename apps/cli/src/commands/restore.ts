@@ -10,6 +10,7 @@ import {
   RestoreStatusOutputSchema,
   UndoPlanSchema,
 } from '@quorate/core/api/restore';
+import { isRestoreInProgress } from '@quorate/core/cluster-restore/restore/operation';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { QuorateClient } from '../client';
@@ -29,7 +30,7 @@ type StartOptions = { readonly cancelOperations?: boolean; readonly yes?: boolea
 type Progress = { readonly restore: RestoreStatus; readonly review: RestoreStatusOutput['review'] };
 
 /**
- * Prints each completed step until every replica is serving again or the restore is aborted. Polling continues while
+ * Prints each completed step until the server reports the restore as done or aborted. Polling continues while
  * the replicas restart.
  */
 const followRestore = async (session: Session, client: QuorateClient, id: string): Promise<void> => {
@@ -43,7 +44,7 @@ const followRestore = async (session: Session, client: QuorateClient, id: string
       for (const { text } of status.steps.slice(printedSteps))
         if (!session.isJson) session.terminal.out(`${sanitizeLine(text)}\n`);
       printedSteps = Math.max(printedSteps, status.steps.length);
-      if (isFinished(status)) return reportOutcome(session, progress);
+      if (!isRestoreInProgress(status)) return reportOutcome(session, progress);
     }
     await sleep(POLL_MS, undefined, { signal: session.signal }).catch(() => session.signal.throwIfAborted());
   }
@@ -74,9 +75,6 @@ const ignoreRetryableError = ({ signal }: Session, id: string, thrown: unknown):
   if (!isRetryableQueryError(error)) throw error;
   return null;
 };
-
-const isFinished = ({ phase, replicas }: RestoreStatus): boolean =>
-  phase === 'aborted' || (phase === 'done' && replicas.every((replica) => replica.phase === 'done'));
 
 const reportOutcome = (session: Session, progress: Progress): void => {
   const { restore: status } = progress;

@@ -1,5 +1,6 @@
 /** Test data that several files use. */
 
+import type { RestoreStatus } from '@quorate/core/api/restore';
 import type { Job } from '@quorate/core/api/jobs';
 import type { Task } from '@quorate/core/api/tasks';
 import { isJobFinished } from '@quorate/core/jobs/phase';
@@ -43,3 +44,26 @@ export const task = (overrides: Partial<Task> = {}): Task => ({
   ...{ isCanceling: false, canCancel: true, canResume: false, startedBy: 'ada', startedAt: null, endedAt: null },
   ...overrides,
 });
+
+export const restoreStatus = (overrides: Partial<RestoreStatus> = {}): RestoreStatus => ({
+  id: RESTORE_ID,
+  kind: 'restore',
+  name: RESTORE_SNAPSHOT,
+  coordinator: 'n1',
+  by: 'ada',
+  startedAt: '2026-06-06T04:00:00.000Z',
+  fromGeneration: 1,
+  toGeneration: 2,
+  phase: 'done',
+  reason: null,
+  reportedBy: 'n1',
+  canUndo: true,
+  counts: null,
+  steps: [{ at: '2026-06-06T04:00:00.000Z', text: 'preparing' }],
+  replicas: [
+    { name: 'n1', isReachable: true, phase: 'done' },
+    { name: 'n2', isReachable: false, phase: null },
+  ],
+  ...overrides,
+});
+

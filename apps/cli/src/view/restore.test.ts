@@ -1,5 +1,6 @@
-import type { RestorePlan, RestoreStatus } from '@quorate/core/api/restore';
+import type { RestorePlan } from '@quorate/core/api/restore';
 import { describe, expect, it } from 'vitest';
+import { restoreStatus } from '../testing/samples';
 import { formatRestorePlan, formatRestoreStatus } from './restore';
 
 const RESTORE_ID = '00112233445566aa';
@@ -14,28 +15,6 @@ const restorePlan = (overrides: Partial<RestorePlan> = {}): RestorePlan => ({
 });
 
 /** Builds the status of a restore. By default, the restore has completed and n2 is unreachable. */
-const restoreStatus = (overrides: Partial<RestoreStatus> = {}): RestoreStatus => ({
-  id: RESTORE_ID,
-  kind: 'restore',
-  name: RESTORE_SNAPSHOT,
-  coordinator: 'n1',
-  by: 'ada',
-  startedAt: '2026-06-06T04:00:00.000Z',
-  fromGeneration: 1,
-  toGeneration: 2,
-  phase: 'done',
-  reason: null,
-  reportedBy: 'n1',
-  canUndo: true,
-  counts: null,
-  steps: [{ at: '2026-06-06T04:00:00.000Z', text: 'preparing' }],
-  replicas: [
-    { name: 'n1', isReachable: true, phase: 'done' },
-    { name: 'n2', isReachable: false, phase: null },
-  ],
-  ...overrides,
-});
-
 describe('formatRestorePlan', () => {
   it('shows the fix for a failed check', () => {
     const failed = {
@@ -68,6 +47,6 @@ describe('formatRestoreStatus', () => {
   });
 
   it('reports that the cluster has never been restored', () => {
-    expect(formatRestoreStatus(null)).toBe('This cluster has never been restored.\n');
+    expect(formatRestoreStatus(null)).toBe('This cluster has not been restored since it was created or recovered.\n');
   });
 });

@@ -71,7 +71,7 @@ export const formatReview = (review: RestoreReview): string =>
     ...(review.counts.total === 0 ? [] : ['To list the changes, run: quorate cluster restore status --changes']),
     ...(review.state === 'pending' && review.counts.decisions > 0
       ? [
-          'Records marked [DECIDE] return to the backup only with: quorate cluster restore accept --roll-back ID (or "all")',
+          'Records marked [DECIDE] are rolled back only with: quorate cluster restore accept --roll-back ID (or "all")',
         ]
       : []),
   ]);
@@ -87,9 +87,9 @@ export const formatRestoreReport = ({ restore, refused, review }: RestoreStatusO
 
 const formatLines = (lines: readonly string[]): string => lines.map((line) => `${sanitizeLine(line)}\n`).join('');
 
-/** Formats the status of a restore and each replica's phase. `restore` is null if the cluster was never restored. */
+/** Formats the status of a restore and each replica's phase. `restore` is null if there is none. */
 export const formatRestoreStatus = (restore: RestoreStatus | null): string => {
-  if (restore === null) return 'This cluster has never been restored.\n';
+  if (restore === null) return 'This cluster has not been restored since it was created or recovered.\n';
   const parts = [
     formatKeyValues([
       [restore.kind, restore.id],

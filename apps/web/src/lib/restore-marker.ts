@@ -2,7 +2,7 @@ import { tryOrNull } from '@quorate/core/errors/attempt';
 
 /**
  * Records in `sessionStorage` that a cluster restore is in progress. A restore ends all sessions, and the sign-in page
- * uses the marker to explain why. If storage is unavailable, no explanation is shown.
+ * uses the marker to explain why, until the user signs in or out. If storage is unavailable, no explanation is shown.
  */
 const KEY = 'quorate.restore';
 

@@ -135,7 +135,7 @@ export const RestoreStatusSchema = z.object({
 export type RestoreStatus = z.output<typeof RestoreStatusSchema>;
 
 export const RestoreStatusOutputSchema = z.object({
-  /** Null if the cluster was never restored. */
+  /** Null if the cluster has not been restored since it was created or recovered. */
   restore: RestoreStatusSchema.nullable(),
   /** A later request that was aborted before any replica prepared it, or null if there is none. */
   refused: z

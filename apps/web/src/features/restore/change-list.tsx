@@ -3,6 +3,7 @@ import type { ChangeSummary, RestoreChange } from '@quorate/core/cluster-restore
 import {
   describeAction,
   describeChangeCounts,
+  describeRecord,
   listReviewWarnings,
   needsAcceptance,
 } from '@quorate/core/cluster-restore/restore/review-text';
@@ -101,9 +102,7 @@ export const AcceptInAdvance = ({ preview, checked, onChange }: AcceptInAdvanceP
 const ChangeRow = ({ change, selection }: Pick<ChangeListProps, 'selection'> & { readonly change: RestoreChange }) => (
   <li className="flex flex-col gap-0.5 px-3 py-2">
     <span className="flex flex-wrap items-center gap-x-3 gap-y-1">
-      <span className="min-w-0 grow wrap-anywhere">
-        <span className="font-medium">{change.name}</span> <span className="text-xs text-soft">{change.kind}</span>
-      </span>
+      <span className="min-w-0 grow font-medium wrap-anywhere">{describeRecord(change)}</span>
       {change.rollBackId !== undefined && selection === undefined && (
         <StatusLabel tone="warning" pill>
           Needs a decision
@@ -113,7 +112,7 @@ const ChangeRow = ({ change, selection }: Pick<ChangeListProps, 'selection'> & {
     </span>
     <span className="text-xs whitespace-pre-line text-soft wrap-anywhere">{change.details.join('\n')}</span>
     {change.rollBackId !== undefined && selection && (
-      <RollBackCheckbox id={change.rollBackId} name={change.name} {...selection} />
+      <RollBackCheckbox id={change.rollBackId} name={describeRecord(change)} {...selection} />
     )}
   </li>
 );
@@ -124,6 +123,6 @@ const RollBackCheckbox = ({ id, name, ids, onChange }: RollBackSelection & Recor
     disabled={ids === 'all'}
     onChange={(checked) => ids !== 'all' && onChange(checked ? [...ids, id] : ids.filter((other) => other !== id))}
   >
-    Roll back<span className="sr-only"> {name}</span> to the backup
+    Roll back<span className="sr-only"> {name}</span>
   </Checkbox>
 );

@@ -4,6 +4,7 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Ban, Undo2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { Consequences } from '../../components/consequences';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { RestoreBlockers } from '../../components/tasks/task-details';
@@ -236,23 +237,9 @@ const UndoDialog = ({ restore, onClose }: { readonly restore: RestoreStatus; rea
       onClose={onClose}
     >
       <RestoreBlockers />
-      <ul aria-label="Consequences" className="flex list-disc flex-col gap-1 pl-5">
-        <li>
-          Every host returns to the data it had immediately before{' '}
-          {restore.kind === 'undo' ? 'the undo' : 'the restore'} started.
-        </li>
-        <li>
-          Any newer data is moved to the set-aside directory. You can switch back to that data until the next restore.
-        </li>
-        <li>
-          VMs, images, hosts and settings keep their current state. So does everything that needs a decision, unless you
-          roll it back in the review that follows.
-        </li>
-        <li>All sessions are revoked. Current passwords stay valid, and revoked credentials stay revoked.</li>
-        <li>Writes are unavailable for a few seconds while the hosts restart.</li>
-      </ul>
       {error && <FailureNotice tone="warning" failure={toApiFailure(error)} errorTitle="Failed to list the changes" />}
       {!error && plan === undefined && <Skeleton className="h-16" />}
+      {plan && <Consequences lines={plan.consequences} />}
       {plan && <ChangeList summary={plan.preview} source={{ undo: restore.id }} firstPage={plan.preview} />}
       <AcceptInAdvance preview={plan?.preview ?? null} checked={accept} onChange={setAccept} />
     </ConfirmDialog>

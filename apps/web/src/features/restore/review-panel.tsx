@@ -32,7 +32,7 @@ export const ReviewPanel = ({ review }: ReviewProps) => {
   );
   return (
     <Panel
-      title="Review of the latest restore"
+      title="Review of the latest restore or recovery"
       note={<RelativeTime at={review.createdAt} />}
       actions={
         isPending && (

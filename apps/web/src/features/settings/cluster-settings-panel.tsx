@@ -15,7 +15,7 @@ import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { WarningText } from '../../ui/warning-text';
-import { formatSetting, getSettingField } from './setting-fields';
+import { formatSetting, getSettingField } from '@quorate/core/config/setting-labels';
 import { type EditedSection, SettingsDialog } from './settings-dialog';
 import { clusterSettingsQuery } from './settings-query';
 

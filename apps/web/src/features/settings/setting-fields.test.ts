@@ -1,5 +1,6 @@
+import { formatSetting } from '@quorate/core/config/setting-labels';
 import { expect, it } from 'vitest';
-import { formatSetting, fromFieldText, toFieldText } from './setting-fields';
+import { fromFieldText, toFieldText } from './setting-fields';
 
 it.each([
   ['files.quota_bytes', '34359738368', '32 GiB'],
@@ -16,6 +17,7 @@ it.each([
   ['vms.quota_memory_bytes', '10', String(10 * 2 ** 30)],
   ['vms.quota_memory_bytes', '512 MiB', String(512 * 2 ** 20)],
   ['kv.quota_bytes', '1.5', String(1.5 * 2 ** 20)],
-  ['vms.quota_memory_bytes', '1,5GiB', null],
+  ['vms.quota_memory_bytes', '1,5GiB', String(1.5 * 2 ** 30)],
+  ['vms.quota_memory_bytes', '1,500', null],
   ['vms.quota_count', '10', '10'],
 ])('reads %s = %s in the unit of its label', (key, text, value) => expect(fromFieldText(key, text)).toBe(value));

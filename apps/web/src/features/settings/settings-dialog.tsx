@@ -11,7 +11,8 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Notice } from '../../ui/notice';
-import { formatSetting, fromFieldText, getSettingField, getSizeUnit, toFieldText } from './setting-fields';
+import { formatSetting, getSettingField, getSizeUnit } from '@quorate/core/config/setting-labels';
+import { fromFieldText, toFieldText } from './setting-fields';
 
 /** The settings of one section, as they were when the dialog was opened. */
 export type EditedSection = {

@@ -20,6 +20,7 @@ import { type ApiFailure, endsSession, toApiFailure } from '../api-failure';
 import { createConsentQueue } from '../consent';
 import { pagePath } from '../navigate';
 import { createObservable } from '../observable';
+import { restoreMarkerStorage } from '../restore-marker';
 import { takePrefetchedResponses } from './prefetched-responses';
 import type { SessionStore } from './session-store';
 
@@ -130,6 +131,7 @@ export const createSession = (
   );
 
   const accept = (response: SessionResponse): void => {
+    restoreMarkerStorage.write(null);
     tokenManager.set(response);
     storeSession(response);
   };
@@ -167,6 +169,7 @@ export const createSession = (
         signal,
       ),
     end: async (everywhere: boolean) => {
+      restoreMarkerStorage.write(null);
       const current = state();
       if (current.phase !== 'signed-in' || current.user === null) return clearSession(null);
       const token = tokenManager.get();

@@ -1,8 +1,45 @@
 /** Describes the changes of a restore for people. The dashboard imports this file, so it must not load zod. */
+import type { StoredKind } from '../../browse/kinds';
 import { pluralize } from '../../text/format';
 import type { ChangeSummary, RestoreChange, RestoreReview } from './review';
 
 const MAX_NAMED_NODES = 10;
+const ACTIONS = {
+  added: 'returns',
+  changed: 'changes',
+  removed: 'is removed',
+  adopted: 'follows its host',
+  revoked: 'stays revoked',
+  kept: 'keeps its current state',
+} as const satisfies Record<RestoreChange['action'], string>;
+const KIND_LABELS: Readonly<Record<string, string>> = {
+  'access/api-tokens': 'API token',
+  'access/credentials': 'Sign-in of',
+  'access/groups': 'Group',
+  'access/users': 'User',
+  'alerts/channels': 'Alert channel',
+  'compute/catalogs': 'Image catalog',
+  'compute/devices': 'Device',
+  'compute/load-balancers': 'Load balancer',
+  'compute/networks': 'Network',
+  'compute/pools': 'Storage pool',
+  'compute/projects': 'Project',
+  'compute/security-groups': 'Security group',
+  'compute/ssh-keys': 'SSH keys of',
+  'compute/vm-backup-policies': 'VM backup policy',
+  'compute/vms': 'VM',
+  'join-tokens': 'Join token',
+  'revoked-certificates': 'Certificate',
+  schedules: 'Schedule',
+} satisfies Partial<Record<StoredKind, string>>;
+/** The kinds of which a review lists at most one change. */
+const SINGLE_RECORDS: Readonly<Record<string, string>> = {
+  'acme/settings': 'ACME certificate',
+  'acme/uploaded': 'Uploaded certificate',
+  'backups/policy': 'Cluster backup policy',
+  jobs: 'Queue of webhooks and commands',
+  'settings/cluster': 'Cluster configuration',
+};
 
 /** What does not happen while the cluster is on hold. */
 export const HOLD_EFFECTS =
@@ -59,16 +96,20 @@ export const describeReviewState = ({ state, acceptedBy, isOnHold, awaitedNodes 
   return `The cluster is on hold. ${acceptance} These hosts have not reported their VMs: ${names}. Reconnect each host, or power it off and run "quorate host confirm-off NODE".`;
 };
 
-/** Says what becomes of a record. */
+/** Says what becomes of a record. The words apply to a restore and to an undo. */
 export const describeAction = ({ action, rollBackId }: RestoreChange): string => {
-  if (rollBackId === undefined) return action === 'revoked' ? 'stays revoked' : action;
-  if (action === 'added') return 'only in the backup';
-  return action === 'removed' ? 'newer than the backup' : 'differs from the backup';
+  if (rollBackId === undefined) return ACTIONS[action];
+  if (action === 'added') return 'returns if rolled back';
+  return action === 'removed' ? 'is deleted if rolled back' : 'changes if rolled back';
 };
+
+/** Returns the kind and the name of a changed record, such as "Security group web". */
+export const describeRecord = ({ kind, name }: Pick<RestoreChange, 'kind' | 'name'>): string =>
+  SINGLE_RECORDS[kind] ?? `${KIND_LABELS[kind] ?? kind} ${name}`;
 
 /** Formats changes for a terminal, without line breaks: a heading for each change, followed by its indented details. */
 export const formatChangeLines = (changes: readonly RestoreChange[]): readonly string[] =>
   changes.flatMap((change) => [
-    `${change.rollBackId ?? `${change.kind} ${change.name}`}: ${describeAction(change)}${change.rollBackId ? ' [DECIDE]' : ''}`,
+    `${describeRecord(change)}: ${describeAction(change)}${change.rollBackId ? ` [DECIDE] ID: ${change.rollBackId}` : ''}`,
     ...change.details.map((detail) => `    ${detail}`),
   ]);

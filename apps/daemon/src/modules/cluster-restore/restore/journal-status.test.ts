@@ -1,6 +1,6 @@
 import { RESTORE_PHASES } from '@quorate/core/cluster-restore/restore/operation';
 import { describe, expect, it } from 'vitest';
-import { describeRunningRestore, getDataSwitchTime } from './journal-status';
+import { describeRunningRestore, getDataSwitchTime, isSuperseded } from './journal-status';
 import { RESTORE_ID, restoreRecord } from './testing/records';
 
 describe('getDataSwitchTime', () => {
@@ -47,5 +47,17 @@ describe('describeRunningRestore', () => {
     expect(
       describeRunningRestore(restoreRecord({ kind: 'undo', undoes: 'ffeeddccbbaa9988', source: null }))?.name,
     ).toBeNull();
+  });
+});
+
+describe('isSuperseded', () => {
+  it.each([
+    ['done', 2, false],
+    ['done', 3, true],
+    ['aborted', 1, false],
+    ['aborted', 2, true],
+    ['switched', 3, false],
+  ] as const)('for a restore to generation 2 that is %s, in generation %i, is %s', (phase, generation, expected) => {
+    expect(isSuperseded(restoreRecord({}, { phase }), generation)).toBe(expected);
   });
 });

@@ -20,6 +20,10 @@ export const getDataSwitchTime = (record: RestoreRecord | null): number => {
 export const isSwitchingData = (record: RestoreRecord | null): boolean =>
   record?.phase === 'committed' || record?.phase === 'returning';
 
+/** Returns whether a recovery or a restore on one host has replaced the cluster in which the operation ended. */
+export const isSuperseded = ({ phase, operation }: RestoreRecord, generation: number): boolean =>
+  !isRestoreInProgress({ phase }) && generation > (phase === 'done' ? operation.toGeneration : operation.fromGeneration);
+
 const hasSwitched = ({ phase }: RestoreRecord): boolean => isCommitted(phase) && phase !== 'committed';
 
 /** Returns whether this replica has switched to restored data that may have neither an outcome nor a review yet. */

@@ -44,7 +44,7 @@ const UNDO_CONSEQUENCES = [
   'Every control plane host returns to the data that it had before. The newer data is moved to the set-aside directory, and you can switch back to it until the next restore.',
   'VMs, images, hosts and settings keep their current state. So does everything that needs a decision, including what you rolled back after the restore, unless you roll it back in the review of the undo.',
   'All users are signed out and must sign in with their current passwords and two-factor settings. Credentials that were deleted or revoked since the restore stay revoked.',
-  'The cluster is on hold until every host has reported. If something needs a decision, the hold lasts until an administrator runs "quorate cluster restore accept".',
+  'The cluster is on hold until every host has reported. If something needs a decision, the hold lasts until an administrator accepts the review.',
   'Writes are unavailable for a few seconds while Quorate restarts.',
 ];
 

@@ -12,7 +12,7 @@ import {
 import type { ForwardedRestore, RestoreOrder, RestoreProgress } from '@quorate/core/cluster-restore/restore/wire';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { createFeed } from '@quorate/kit/feed';
-import { isSwitchingData, isUnreviewed } from './journal-status';
+import { isSuperseded, isSwitchingData, isUnreviewed } from './journal-status';
 import { createParticipant } from './participant';
 import { createFollower, fetchPeerStates, tryAbortInEtcd } from './resolve-outcome';
 import {
@@ -103,7 +103,7 @@ export const createRestoreService = (deps: RestoreServiceDeps) => {
       const isRecentRejection = isRejected && deps.clock.now() - pending.operation.startedAtMs < REJECTION_VISIBLE_MS;
       const record = isRejected ? journal.current() : (pending ?? journal.current());
       return {
-        restore: record === null ? null : await buildStatus(context, record, signal),
+        restore: record === null || isSuperseded(record, deps.generation) ? null : await buildStatus(context, record, signal),
         refused: isRecentRejection ? toRejectedStatus(pending) : null,
       };
     },

@@ -2,14 +2,13 @@
  * Compares the restored records with the newer ones, for every kind that declares `newer` or `ask`. No kind has its own
  * code here. The functions are pure.
  */
-import { compareFields } from '@quorate/core/browse/compare-fields';
 import { filterKinds, getKindTraits, type StoredKind } from '@quorate/core/browse/kinds';
-import { redactRecord } from '@quorate/core/browse/redact';
 import type { KeyValue } from '@quorate/etcd/api';
 import * as z from 'zod';
 import { keyToPath } from '../../../platform/store/walk-records';
 import { getAction, type RecordChange } from './change-list';
 import { type DataSet, isUnchanged, pairRecords, parseRecord, type RecordVersions } from './data-sets';
+import { describeDifferences } from './describe-differences';
 import { isUnseen, type MergeInput, type MergeResult, type RecordWrite } from './keep-revocations';
 
 /** `offers` are the writes that roll the records back. */
@@ -20,8 +19,6 @@ const KEPT_KINDS = filterKinds(({ restored }) => restored === 'newer' || restore
 /** The `newer` kinds whose differences an administrator may not expect. The nodes report on the VMs later. */
 const LISTED_NEWER_KINDS: readonly StoredKind[] = ['settings/cluster'];
 const ObjectSchema = z.looseObject({});
-/** The fields that say who wrote a record and when, and nothing about its effect. */
-const BOOKKEEPING = /^(v|id|edit|metadata\.generation|(created|updated)(At|AtMs|By)|activeSinceMs)$/;
 const POLICY_SCHEDULE = /^schedules\/vm-backup-policy\./;
 
 /** Returns the ID with which a record is rolled back. A VM backup policy and its schedule share one. */
@@ -52,10 +49,12 @@ const compareRecord = (
   // An unreadable record is in force nowhere, and a restore is the way to repair it.
   if (restored === 'newer' && current !== undefined && !isReadable(current)) return {};
   const write = { key, value: current?.value ?? null };
-  const details = restored === 'ask' || LISTED_NEWER_KINDS.includes(kind) ? describeDifferences(kind, versions) : [];
+  if (restored !== 'ask' && !LISTED_NEWER_KINDS.includes(kind)) return { write };
+  const isKept = restored === 'newer' || (isUsedByVms === true && isCreatedLater(versions));
+  const details = describeDifferences(kind, versions, { isKept });
   if (details.length === 0) return { write };
   const change = { key, kind, name: versions.id || 'cluster', details };
-  if (restored === 'newer' || (isUsedByVms && isCreatedLater(versions)))
+  if (isKept)
     return { write, change: { ...change, action: 'kept' } };
   const offer = { key, value: target?.value ?? null };
   const rollBackId = getRollBackId(key);
@@ -82,24 +81,6 @@ export const listUnverifiedRecords = (target: DataSet): RecordChange[] =>
       kind,
       name: versions.id || 'cluster',
       action: 'added' as const,
-      details: describeDifferences(kind, versions),
+      details: describeDifferences(kind, versions, { isKept: true }),
     })),
   );
-
-/** Returns one sentence for each field that differs, without secrets. */
-const describeDifferences = (kind: StoredKind, { key, current, target }: RecordVersions): string[] => {
-  const { statusFields = [] } = getKindTraits(kind);
-  const parse = (kv: KeyValue | undefined) => (kv === undefined ? {} : parseRecord(ObjectSchema, kv));
-  const newer = parse(current);
-  const old = parse(target);
-  if (newer === null || old === null) return ['One version of the record is unreadable.'];
-  const format = (field: string, value: unknown): string =>
-    value === undefined ? 'not set' : JSON.stringify(redactRecord(keyToPath(key), value, field));
-  return compareFields(newer, old)
-    .filter(({ field }) => !BOOKKEEPING.test(field) && !statusFields.includes(field.split('.')[0] ?? ''))
-    .map(({ field, before, after }) => {
-      if (current === undefined || target === undefined)
-        return `${field} is ${format(field, before ?? after ?? null)}.`;
-      return `${field} is ${format(field, before)} now, and ${format(field, after)} in the backup.`;
-    });
-};

@@ -217,7 +217,7 @@ const describeGrants = (
   const remaining = new Set(result.values());
   const revoked = subtract(target, result).map((label) =>
     remaining.has(label)
-      ? `Stays revoked: ${label} in the restored data. The newer one applies.`
+      ? `Stays replaced: ${label}. The newer one applies.`
       : `Stays revoked: ${label}.`,
   );
   const changes = [

@@ -190,7 +190,20 @@ describe('the list of changes', () => {
     const { lines, details } = restore(network('lab', ['10.0.0.5']), network('lab', []));
     expect([lines, details]).toEqual([
       ['compute/networks lab changed?'],
-      ['rules.deny is ["10.0.0.5"] now, and [] in the backup.'],
+      ['Rules deny: now 10.0.0.5, or none if rolled back'],
+    ]);
+  });
+
+  it('shows labels, units and lists in words', () => {
+    const rules = [{ protocol: 'tcp', ports: ['22', '80'], note: null }];
+    const spec = { healthCheck: { intervalMs: 90_000 }, isPaused: true, maxBytes: 2 ** 30, dnsName: '', rules };
+    const record = { v: 1, createdAtMs: 5, metadata: { generation: 2, labels: { appTier: 'db' } }, spec };
+    expect(restore({}, { 'compute/load-balancers/web': record }).details).toEqual([
+      'Labels "appTier": db',
+      'Health check interval: 90s',
+      'Paused: yes',
+      'Max: 1 GiB',
+      'Rules: (protocol tcp, ports 22, 80)',
     ]);
   });
 
@@ -207,7 +220,7 @@ describe('the list of changes', () => {
 
   it('shows no secret', () => {
     const channel = (ciphertext: string) => ({ 'alerts/channels/mail': { ciphertext } });
-    expect(restore(channel('first'), channel('second')).details.join()).toMatch(/^ciphertext is (?!.*(first|second))/);
+    expect(restore(channel('first'), channel('second')).details).toEqual(['Secret: differs']);
   });
 
   it('has pages without gaps, and hides credentials on request', async () => {
@@ -236,6 +249,12 @@ describe('the cluster settings in a restore', () => {
       ['settings/cluster cluster kept'],
     ]);
     expect(restore({}, backup).read('settings/cluster')).toBeNull();
+  });
+
+  it('names a setting as the dashboard does, and not who has changed it', () => {
+    const { 'settings/cluster': record } = settings({ 'vms.quota_memory_bytes': 2 ** 33 });
+    const current = { 'settings/cluster': { ...record, edit: 'b', setBy: 'bob', setAtMs: 2 } };
+    expect(restore(current, settings({})).details).toEqual(['Total memory: stays 8 GiB, instead of none']);
   });
 
   it('lists the restored settings if the current ones are lost', () => {

@@ -17,7 +17,7 @@ const CHANGE = {
 } as const;
 export const RESTORED_JOBS_CHANGE: RecordChange = {
   ...CHANGE,
-  details: ['The backup has unfinished webhook or command jobs. They are canceled, unless you roll them back.'],
+  details: ['Unfinished webhook or command jobs have returned. They are canceled, unless you roll them back.'],
   rollBackId: RESTORED_JOBS_ID,
 };
 /** If the newer data is lost, the backup is all that remains of the queue. */
