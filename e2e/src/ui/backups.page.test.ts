@@ -5,6 +5,7 @@ import type { DeletedSnapshot } from '@quorate/core/api/backups';
 import type { RestoreStatus } from '@quorate/core/api/restore';
 import type { ObjectLockStatus } from '@quorate/core/cluster-backups/snapshots/object-lock-status';
 import type { RestoreReview } from '@quorate/core/cluster-restore/restore/review';
+import { saveScreenshot } from '../harness/browser';
 import { resetAndGoTo } from '../pages/all-pages';
 import { test } from './testing/simulated-fixtures';
 
@@ -128,6 +129,25 @@ test.describe('cluster backups', () => {
     await resetAndGoTo(page, `/backups?restore=${DELETED.name}`);
     await expect(page.getByText('The cluster was restored from')).toBeAttached();
     await expect(page.locator('[role=dialog]:not([popover]), [role=alertdialog]')).toContainText(DELETED.name);
+    replica.clearPatches();
+  });
+
+  test('names the kind of each change in the review', async ({ page, replica }) => {
+    const review = { ...REVIEW, newerState: 'known', counts: { total: 2, decisions: 1, revoked: 0 } } as const;
+    const group = { kind: 'compute/security-groups', name: 'web', rollBackId: 'compute/security-groups/web' };
+    const settings = { kind: 'settings/cluster', name: 'cluster' };
+    await replica.patch('restore.status', () => ({ restore: RESTORE, refused: null, review }));
+    await replica.patch('restore.changes', () => ({
+      changes: [
+        { ...group, action: 'changed' as const, details: ['Selector: now tier=web, or tier=db if rolled back'] },
+        { ...settings, action: 'kept' as const, details: ['Total memory: stays 8 GiB, instead of none'] },
+      ],
+      nextCursor: null,
+    }));
+    await page.goto(`${replica.url}/backups`);
+    await expect(page.getByRole('checkbox', { name: 'Roll back Security group web' })).toBeVisible();
+    await expect(page.getByText('Cluster configuration')).toBeVisible();
+    await saveScreenshot(page, 'restore-review');
     replica.clearPatches();
   });
 

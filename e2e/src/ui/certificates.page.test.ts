@@ -100,6 +100,12 @@ test.describe('the Certificates page', () => {
     await expect(panel).toContainText('Not set up');
   });
 
+  test('says before any input that a host without TLS accepts no certificate', async ({ page, replica }) => {
+    await page.goto(`${replica.url}/certificates`);
+    for (const name of ['Upload certificate', 'Set up ACME'])
+      await expect(page.getByRole('button', { name })).toHaveAccessibleDescription(/listeners\.public\.tls is off/);
+  });
+
   test('starts a rotation of the CA after a confirmation, and pauses it on request', async ({ page, replica }) => {
     await page.goto(`${replica.url}/certificates`);
     await page.getByRole('button', { name: 'Rotate CA' }).click();

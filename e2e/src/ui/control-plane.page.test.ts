@@ -2,6 +2,7 @@
 
 import { expect, type Page } from '@playwright/test';
 import { parseInvitation } from '@quorate/core/join/invitation';
+import { saveScreenshot } from '../harness/browser';
 import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
@@ -53,6 +54,8 @@ test.describe('the control plane', () => {
     await expect(row(page, name)).toContainText('Learner', SLOWLY);
     await expectAccessibleAndResponsive(page, 'control-plane');
     await press(page, `Evict ${name}…`);
+    await expect(page.getByRole('alertdialog')).toContainText('Its join token then works again');
+    await saveScreenshot(page, 'evict-dialog');
     await press(page, `Evict ${name}`);
     await expect(row(page, name)).toBeHidden(SLOWLY);
   });

@@ -70,6 +70,9 @@ test.describe('dialogs and drawers', () => {
   test.beforeAll(async ({ replica }) => {
     backup = await addOtherResources(replica);
     await replica.api.schedules.pause.mutate({ name: 'nightly' });
+    // The simulated host has no TLS, and would reject a certificate.
+    await replica.patch('acme.get', async (real) => ({ ...(await real()), rejection: undefined }));
+    await replica.patch('uploadedCertificate.get', () => ({ certificate: null }));
   });
 
   for (const [path, otherButtons] of Object.entries(PAGES)) {

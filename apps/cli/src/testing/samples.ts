@@ -1,7 +1,7 @@
 /** Test data that several files use. */
 
-import type { RestoreStatus } from '@quorate/core/api/restore';
 import type { Job } from '@quorate/core/api/jobs';
+import type { RestoreStatus } from '@quorate/core/api/restore';
 import type { Task } from '@quorate/core/api/tasks';
 import { isJobFinished } from '@quorate/core/jobs/phase';
 
@@ -46,9 +46,9 @@ export const task = (overrides: Partial<Task> = {}): Task => ({
 });
 
 export const restoreStatus = (overrides: Partial<RestoreStatus> = {}): RestoreStatus => ({
-  id: RESTORE_ID,
+  id: '00112233445566aa',
   kind: 'restore',
-  name: RESTORE_SNAPSHOT,
+  name: 'quorate-20260606T031500Z.db',
   coordinator: 'n1',
   by: 'ada',
   startedAt: '2026-06-06T04:00:00.000Z',
@@ -66,4 +66,3 @@ export const restoreStatus = (overrides: Partial<RestoreStatus> = {}): RestoreSt
   ],
   ...overrides,
 });
-

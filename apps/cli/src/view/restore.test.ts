@@ -3,8 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { restoreStatus } from '../testing/samples';
 import { formatRestorePlan, formatRestoreStatus } from './restore';
 
-const RESTORE_ID = '00112233445566aa';
-
 const RESTORE_SNAPSHOT = 'quorate-20260606T031500Z.db';
 
 const restorePlan = (overrides: Partial<RestorePlan> = {}): RestorePlan => ({

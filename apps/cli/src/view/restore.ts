@@ -7,6 +7,7 @@ import type {
   RestoreStatusOutput,
   UndoPlan,
 } from '@quorate/core/api/restore';
+import { getChangedKinds } from '@quorate/core/browse/restore-changes';
 import { describeCounts } from '@quorate/core/cluster-restore/restore/counts';
 import type { RestoreChange, RestoreReview } from '@quorate/core/cluster-restore/restore/review';
 import {
@@ -24,9 +25,7 @@ import { formatKeyValues, formatTable } from './table';
 
 /** Formats a restore plan: its checks, its changes, the record counts, and the consequences. */
 export const formatRestorePlan = (plan: RestorePlan): string => {
-  const changes = plan.changes.filter(
-    ({ inSnapshot, now, lost, returning }) => inSnapshot !== now || lost !== 0 || returning !== 0,
-  );
+  const changes = getChangedKinds(plan);
   const parts = [
     formatKeyValues([
       ['backup', plan.name],
@@ -70,9 +69,7 @@ export const formatReview = (review: RestoreReview): string =>
     describeReviewState(review),
     ...(review.counts.total === 0 ? [] : ['To list the changes, run: quorate cluster restore status --changes']),
     ...(review.state === 'pending' && review.counts.decisions > 0
-      ? [
-          'Records marked [DECIDE] are rolled back only with: quorate cluster restore accept --roll-back ID (or "all")',
-        ]
+      ? ['Records marked [DECIDE] are rolled back only with: quorate cluster restore accept --roll-back ID (or "all")']
       : []),
   ]);
 

@@ -534,6 +534,9 @@ describe.skipIf(installedQemu === null)('manifests', () => {
 
     for (const action of ['networks.create', 'vms.create', 'vms.addDisk'])
       expect(await countAuditEntries(action, 'once'), action).toBe(1);
+    expect(await replica.call('query', 'audit.list', { text: 'create the VM (from a manifest) once' })).toMatchObject({
+      entries: [{ action: 'vms.create' }],
+    });
     expect(await admin.export({ set: 'once' })).toMatchObject([{ metadata: { labels: { a: 'b' } } }, { kind: 'VM' }]);
   });
 });

@@ -147,8 +147,8 @@ export const restoreOnHost = async (options: RestoreOptions, signal: AbortSignal
   const reached = maxRevision([options.afterSnapshot?.reached ?? 0n, await readReachedRevision(options.paths.dataDir)]);
   const reviewed = createLatch<RestoreReview>();
   const review = async (staged: StagedData) => {
-    if (kit !== null) await recordKit(staged, kit, signal);
     reviewed.resolve(await reviewStagedData(options, staged, signal));
+    if (kit !== null) await recordKit(staged, kit, signal);
   };
   const revision = verification.found?.revision ?? null;
   const restored = await restoreFresh(deps, { ...restoreOptions, reached, revision, review }, signal);

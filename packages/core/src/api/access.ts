@@ -52,6 +52,8 @@ export type User = z.infer<typeof UserSchema>;
 
 export const ListUsersOutputSchema = z.object({
   users: z.array(UserSchema),
+  /** The ID of the only enabled administrator, who cannot be deleted, disabled or demoted. Absent if there are more. */
+  lastAdminId: z.string().optional(),
   nextCursor: z.string().nullable(),
   total: TotalSchema,
 });

@@ -131,6 +131,8 @@ export const AcmeStatusSchema = z.object({
   nextOrderAt: z.string().nullable(),
   /** The last failed order, until an order succeeds or the settings change. */
   failure: z.object({ message: z.string(), at: z.string(), replica: z.string(), attempts: z.int() }).nullable(),
+  /** Why the responding host would reject any settings. Absent if it accepts them. */
+  rejection: z.string().optional(),
   etag: EtagSchema,
 });
 export type AcmeStatus = z.infer<typeof AcmeStatusSchema>;

@@ -83,5 +83,6 @@ export const UploadedCertificateSchema = z.object({
     .array(z.string())
     .optional()
     .describe('A missing issuer and, after an upload, each part of the files that is not served.'),
+  rejection: z.string().optional().describe('Why the responding host would reject any upload. Absent in a change.'),
 });
 export type UploadedCertificate = z.infer<typeof UploadedCertificateSchema>;

@@ -90,6 +90,8 @@ export const RecoveryStatusSchema = z.object({
   neededMs: z.number(),
   /** The reason why a recovery cannot start on this replica now, or null if it can. */
   rejection: z.string().nullable(),
+  /** The other host that is recovering the cluster, and for which this host has stopped its etcd. */
+  recoveringHost: z.string().optional(),
   /** Null if this host has never run a recovery. */
   recovery: RecoverySchema.nullable(),
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { describeActionKind, summarizeRequest } from './describe-action';
+import { describeEntry } from './describe-action';
 
 it.each([
   ['vmBackupPolicies.create', '{}', 'Backup policy', 'Create'],
@@ -8,5 +8,10 @@ it.each([
   ['vms.stop', '{"force":false}', 'VM', 'Shut down'],
   ['vms.stop', '{"force":true}', 'VM', 'Power off'],
 ])('describes %s with the input %s', (action, input, kind, summary) => {
-  expect([describeActionKind(action), summarizeRequest({ action, input })]).toEqual([kind, summary]);
+  expect(describeEntry({ action, input, after: null })).toBe(`${kind}: ${summary}`);
+});
+
+it('names the changed settings, and says that a change came from a manifest', () => {
+  const entry = { action: 'settings.update', input: '{"fromManifest":true}', after: '{"vms.quota_memory_bytes":1}' };
+  expect(describeEntry(entry)).toBe('Settings: Update Total memory (from a manifest)');
 });

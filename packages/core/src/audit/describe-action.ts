@@ -1,4 +1,6 @@
 /** Describes the actions of the audit log in words, for the activity of a VM and for the dashboard's log. */
+import { isSettingKey } from '../config/cluster-settings';
+import { getSettingField } from '../config/setting-labels';
 import type { AuditEntry } from './entry';
 
 type Request = Pick<AuditEntry, 'action' | 'input'>;
@@ -55,8 +57,17 @@ const NOUNS: Readonly<Record<string, string>> = {
 };
 
 /** Returns the kind of resource that an action concerns, such as "Join token" for `joinTokens.create`. */
-export const describeActionKind = (action: string): string => {
+const describeActionKind = (action: string): string => {
   const router = action.split('.').at(-2) ?? action;
   const words = toTitle(router).replace(/^Vm /, 'VM ');
   return NOUNS[router] ?? words.replace(/ies$/, 'y').replace(/(?<!s)s$/, '');
+};
+
+/** Returns the title with which an entry is shown and searched, such as "VM: Create the VM (from a manifest)". */
+export const describeEntry = (entry: Request & Pick<AuditEntry, 'after'>): string => {
+  const { action, input, after } = entry;
+  const changedKeys = action === 'settings.update' ? Object.keys(JSON.parse(after ?? '{}')).filter(isSettingKey) : [];
+  const settings = changedKeys.map((key) => ` ${getSettingField(key).label}`).join(',');
+  const origin = JSON.parse(input)?.fromManifest === true ? ' (from a manifest)' : '';
+  return `${describeActionKind(action)}: ${summarizeRequest(entry)}${settings}${origin}`;
 };

@@ -88,7 +88,8 @@ const KINDS = {
   'cluster-key': { rejection: CLUSTER_STATE_REASON, restored: 'old' },
   'cluster-key-rotation-reports': { category: 'internal', restored: 'deleted' },
   'revoked-certificates': { restored: 'merged' },
-  'recovery-kit': { restored: 'old' },
+  // A restore does not invalidate a kit that was created after the backup.
+  'recovery-kit': { restored: 'newer' },
   'acme/settings': {
     rejection: 'would order certificates again if restored; use "quorate cluster certificate acme" instead',
     secrets: ['ciphertext'],

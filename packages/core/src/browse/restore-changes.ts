@@ -51,3 +51,7 @@ export const planChanges = (
     .toSorted(
       (a, b) => (b.lost ?? 0) + (b.returning ?? 0) - (a.lost ?? 0) - (a.returning ?? 0) || (a.kind < b.kind ? -1 : 1),
     );
+
+/** Returns the record kinds that would lose or regain records, or whose changes are unknown. */
+export const getChangedKinds = ({ changes }: { readonly changes: readonly KindChange[] }): KindChange[] =>
+  changes.filter(({ inSnapshot, now, lost, returning }) => inSnapshot !== now || lost !== 0 || returning !== 0);

@@ -118,13 +118,15 @@ const describeConsequences = (member: QuorumMember, { before, after, verdict }: 
     );
     if (after.voters > 1 && after.voters % 2 === 0)
       lines.push(
-        `${after.voters} voters tolerate no more failures than ${after.voters - 1}. Add a replica to return to an odd number of voters.`,
+        `${after.voters} voters tolerate no more failures than ${after.voters - 1}. Add a host to return to an odd number of voters.`,
       );
   }
+  if (member.role === 'learner')
+    lines.push('An unfinished join is rolled back. Its join token then works again, until it expires or is revoked.');
   lines.push(
     member.role === 'learner'
-      ? "The replica's certificates are revoked immediately."
-      : 'The replica\'s certificates are revoked immediately. Like every voter, it stores the CA key and the cluster key. If untrusted people could read its disk, run "quorate cluster rotate --ca" and "quorate cluster rotate --key" afterward.',
+      ? "The host's certificates are revoked immediately."
+      : 'The host\'s certificates are revoked immediately. Like every voter, it stores the CA key and the cluster key. If untrusted people could read its disk, run "quorate cluster rotate --ca" and "quorate cluster rotate --key" afterward.',
   );
   lines.push(REVOKE_EXPORT_NOTICE);
   lines.push(`To return to the cluster, ${displayName(member)} must join again. The data on its disk is not deleted.`);
@@ -133,14 +135,14 @@ const describeConsequences = (member: QuorumMember, { before, after, verdict }: 
 
 /** A voter that is down provides no vote, so removing it never reduces the current failure tolerance. */
 const describeDeadVoter = (member: QuorumMember, before: QuorumReport, after: QuorumReport): string[] => {
-  const lines = [`${displayName(member)} is down, so removing it does not reduce the number of working replicas.`];
+  const lines = [`${displayName(member)} is down, so removing it does not reduce the number of working hosts.`];
   if (after.toleranceNow > before.toleranceNow)
     lines.push(
       `Failure tolerance increases from ${before.toleranceNow} to ${after.toleranceNow}, because quorum requires fewer votes.`,
     );
   if (after.toleranceNominal < before.toleranceNominal)
     lines.push(
-      `If this replica were repaired instead, the cluster would tolerate ${formatFailures(before.toleranceNominal)}. After the removal, the cluster will tolerate ${formatFailures(after.toleranceNominal)} until a replacement joins.`,
+      `If this host were repaired instead, the cluster would tolerate ${formatFailures(before.toleranceNominal)}. After the removal, the cluster will tolerate ${formatFailures(after.toleranceNominal)} until a replacement joins.`,
     );
   return lines;
 };

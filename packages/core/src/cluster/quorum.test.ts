@@ -124,7 +124,7 @@ describe('previewRemoval', () => {
       '*VVv',
       'a2',
       'safe',
-      /is down, so removing it does not reduce the number of working replicas/,
+      /is down, so removing it does not reduce the number of working hosts/,
     ],
     [
       'a running voter out of three, with one down',

@@ -26,6 +26,7 @@ describe('event filter', () => {
     ['matches the reporting replica', { replica: 'n1' }, true],
     ['excludes events from other replicas', { replica: 'n2' }, false],
     ['matches text case-insensitively', { text: 'TERM 7' }, true],
+    ['matches the sentence that the log shows', { text: 'became the leader' }, true],
     ['excludes events without the text', { text: 'term 8' }, false],
     ['requires all criteria to match', { type: 'leader', text: 'term 8' }, false],
   ])('%s', (_, filter, expected) => {

@@ -1,4 +1,5 @@
 /** Filters events. The daemon uses the filter to search the event log, and the dashboard applies it to live events. */
+import { EVENT_SENTENCES } from './describe-event';
 import { EVENT_TYPES, type EventType, type QuorateEvent } from './event';
 
 export type EventFilter = {
@@ -10,7 +11,7 @@ export type EventFilter = {
   readonly subjectId?: string | undefined;
   /** The name of the replica that recorded the event. */
   readonly replica?: string | undefined;
-  /** Text to find in the event's type, subject, detail or replica name, ignoring case. */
+  /** Text to find in the event's type, sentence, detail or replica name, ignoring case. */
   readonly text?: string | undefined;
 };
 
@@ -26,10 +27,7 @@ export const eventMatcher = (filter: EventFilter): ((event: QuorateEvent) => boo
     if (filter.subject !== undefined && event.subject !== filter.subject) return false;
     if (filter.subjectId !== undefined && event.subjectId !== filter.subjectId) return false;
     if (filter.replica !== undefined && event.event_src_id !== filter.replica) return false;
-    return (
-      text === undefined ||
-      `${event.type} ${event.subject} ${event.detail} ${event.event_src_id}`.toLowerCase().includes(text)
-    );
+    return text === undefined || toSearchText(event).includes(text);
   };
 };
 
@@ -40,4 +38,9 @@ export const eventMatcher = (filter: EventFilter): ((event: QuorateEvent) => boo
 export const expandTypes = (list: string): readonly EventType[] => {
   const desired = list.split(',');
   return EVENT_TYPES.filter((type) => desired.some((name) => name === type || type.startsWith(`${name}.`)));
+};
+
+const toSearchText = ({ type, subject, detail, event_src_id: replica }: QuorateEvent): string => {
+  const { before = '', after } = EVENT_SENTENCES[type];
+  return `${type} ${before} ${subject} ${after} ${detail} ${replica}`.toLowerCase();
 };

@@ -1,5 +1,7 @@
 /** Implements the API operations on the cluster settings. */
+
 import { type ClusterSettings, HIDDEN_VALUE, type UpdateSettings } from '@quorate/core/api/cluster-settings';
+import { getSettingField } from '@quorate/core/config/setting-labels';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { AppError } from '@quorate/core/errors/app-error';
 import { canonicalAddress, parseAddress, parsePlainUrl } from '@quorate/core/text/address';
@@ -76,7 +78,7 @@ export const createSettingsEditor = (context: EditorContext) => {
         await requireFreeAddresses(context, { stored, after }, signal);
       const record = { ...before, ...after, v: 1, edit, setBy: actor.name, setAtMs: context.clock.now() } as const;
       const { compare, put } = store.replace(stored, record);
-      const detail = `Changed by ${actor.name}: ${changedKeys.join(', ')}`;
+      const detail = `Changed by ${actor.name}: ${changedKeys.map((key) => `${getSettingField(key).label} (${key})`).join(', ')}`;
       const event = await context.events.toPut({ type: 'settings.changed', subject: 'settings', detail }, signal);
       const txn = {
         compares: [compare, ...receipt.compares],

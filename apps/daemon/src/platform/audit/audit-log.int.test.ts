@@ -193,6 +193,7 @@ describe('listing audit entries', () => {
     expect(await find({ target: '6e31' })).toEqual([3]);
     expect(await find({ result: 'refused' })).toEqual([4]);
     expect(await find({ text: 'rack seven' })).toEqual([5]);
+    expect(await find({ text: 'Remove member 6e31' })).toEqual([3]);
     expect(await find({ project: 'shop' })).toEqual([5, 1]);
     expect(await find({ project: 'default' })).toEqual([6, 4, 3, 2, 1]);
     expect(await find({ since: '2026-01-02T12:03:00.000Z', until: '2026-01-02T12:04:30.000Z' })).toEqual([5, 4]);

@@ -1,6 +1,7 @@
 // Searches the classes of the audit log, and merges their entries into one list by time.
 
 import type { ListAuditInput, ListAuditOutput } from '@quorate/core/api/audit';
+import { describeEntry } from '@quorate/core/audit/describe-action';
 import { AUDIT_CLASSES, type AuditEntry } from '@quorate/core/audit/entry';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import * as z from 'zod';
@@ -75,7 +76,8 @@ const scanClass = async (
   signal: AbortSignal,
 ): Promise<Scan> => {
   const matches = createMatcher(input);
-  const searchTexts = [input.text, input.actor, input.action, input.target, input.result];
+  // The text is left out, because it also matches the words of an entry's title, which are not stored.
+  const searchTexts = [input.actor, input.action, input.target, input.result];
   const [head, { start }] = await Promise.all([store.head({ signal }), store.anchor({ signal })]);
   const newest = head?.seq ?? 0;
   const endSeq = Math.min(beforeSeq, newest + 1);
@@ -148,6 +150,9 @@ const createMatcher = (input: ListAuditInput): ((entry: AuditEntry) => Match) =>
     if (since !== null && entryTimeMs < since) return 'no';
     if (until !== null && entryTimeMs > until) return 'no';
     if (!hasFields(entry, input)) return 'no';
-    return text === undefined || JSON.stringify(entry).toLowerCase().includes(text) ? 'yes' : 'no';
+    if (text === undefined) return 'yes';
+    return `${describeEntry(entry)} ${entry.target} ${JSON.stringify(entry)}`.toLowerCase().includes(text)
+      ? 'yes'
+      : 'no';
   };
 };

@@ -95,8 +95,9 @@ const searchPage = async (
 ): Promise<ListEventsOutput> => {
   const matchesFilter = eventMatcher(input);
   const matches = (event: QuorateEvent): boolean => input.isVisible?.(event) !== false && matchesFilter(event);
-  const { text, subject, subjectId, replica, type } = input;
-  const filterTexts = [text, subject, subjectId, replica, type?.includes(',') ? undefined : type];
+  const { subject, subjectId, replica, type } = input;
+  // The text is left out, because it also matches the words of an event's sentence, which are not stored.
+  const filterTexts = [subject, subjectId, replica, type?.includes(',') ? undefined : type];
   // With the prefilter, the cursor could reveal whether a hidden event contains the text.
   const searchTexts = input.isVisible === undefined ? filterTexts : [];
   const found: QuorateEvent[] = [];

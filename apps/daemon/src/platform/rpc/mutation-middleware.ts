@@ -150,7 +150,9 @@ const runAudited = async (
   const rejection = mutations.getRejection?.() ?? null;
   if (rejection !== null) throw toTrpcError(rejection);
   const project = typeof meta?.project === 'object' ? ctx.projects?.current : null;
-  const rawInput = withProject(await getRawInput(), project);
+  const sentInput = withProject(await getRawInput(), project);
+  // Only a manifest makes inner calls. The audit log shows that origin.
+  const rawInput = ctx.isInnerCall === true ? { ...(sentInput as object), fromManifest: true } : sentInput;
   const call: MutationCall = { mutations, ctx, path, rawInput, isGroupCommit: meta?.isGroupCommit };
   const consent = createConsent({
     protection,

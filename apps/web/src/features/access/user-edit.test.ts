@@ -1,6 +1,6 @@
 import type { User } from '@quorate/core/api/access';
 import { describe, expect, it } from 'vitest';
-import { compareUserVersions, getChangedFields, getLastAdminReason, isEdited, rolesUpTo } from './user-edit';
+import { compareUserVersions, getChangedFields, isEdited, rolesUpTo } from './user-edit';
 
 const user = (userName: string, overrides: Partial<User> = {}): User => ({
   id: userName,
@@ -42,18 +42,6 @@ describe('editing a user', () => {
     ]);
     expect(compareUserVersions(original, original, { displayName: 'bob', role: 'viewer' })).toEqual([]);
   });
-});
-
-describe('getLastAdminReason', () => {
-  const ada = user('ada', { role: 'admin' });
-  it('returns a reason only for the last enabled administrator', () => {
-    expect(getLastAdminReason(ada, [ada, user('bob')], true)).toContain('ada is the only enabled administrator');
-    expect(getLastAdminReason(ada, [ada, user('bob', { role: 'admin', state: 'disabled' })], true)).not.toBeNull();
-    expect(getLastAdminReason(ada, [ada, user('bob', { role: 'admin', state: 'locked' })], true)).toBeNull();
-    expect(getLastAdminReason(user('bob'), [ada, user('bob')], true)).toBeNull();
-  });
-  it('leaves the check to the server if the user list is incomplete', () =>
-    expect(getLastAdminReason(ada, [ada], false)).toBeNull());
 });
 
 it('rolesUpTo omits roles above the limit', () => {

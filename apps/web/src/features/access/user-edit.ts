@@ -1,7 +1,4 @@
-/**
- * Pure helpers for the user form. They compute the changes to send, compare an edit with concurrent changes, and detect
- * the last administrator.
- */
+/** Computes the changes that the user form sends, and compares an edit with concurrent changes. */
 
 import { formatProjectRoles } from '@quorate/core/access/project-access';
 import { type ProjectRoles, type Role, roleDescriptions } from '@quorate/core/access/role';
@@ -63,17 +60,6 @@ export const compareUserVersions = (original: UserFields, current: UserFields, e
 const describeProjectRoles = ({ projectRoles }: UserEdit): string => formatProjectRoles(projectRoles) || 'None';
 
 const formatSignInState = ({ state }: UserFields): string => (state === 'disabled' ? 'Disabled' : 'Enabled');
-
-/**
- * Returns a message if `user` is the last enabled administrator, or null otherwise. If `users` is not the full list
- * (`isComplete` is false), returns null and leaves the check to the server.
- */
-export const getLastAdminReason = (user: User, users: readonly User[], isComplete: boolean): string | null => {
-  const isEnabledAdmin = (candidate: User): boolean => candidate.role === 'admin' && candidate.state !== 'disabled';
-  if (!isComplete || !isEnabledAdmin(user) || users.some((other) => other.id !== user.id && isEnabledAdmin(other)))
-    return null;
-  return `${user.userName} is the only enabled administrator. Give another user the admin role first.`;
-};
 
 /** Lists the roles from the lowest up to `limit`, with their descriptions. */
 export const rolesUpTo = (limit: Role): readonly { readonly role: Role; readonly description: string }[] => {

@@ -19,7 +19,6 @@ import { Panel } from '../../ui/panel';
 import { userQuery, usersQuery } from './access-queries';
 import { CreateUserDialog } from './create-user-dialog';
 import { UserDrawer } from './user-drawer';
-import { getLastAdminReason } from './user-edit';
 import { LastSignIn, SignInMethod, UserIdentity, UserStateMark } from './user-facts';
 
 type UsersListProps = {
@@ -106,7 +105,11 @@ const AllUsers = ({ disabledReasonFor }: UsersPanelProps) => {
           key={selectedUser.id}
           user={selectedUser}
           disabledReason={disabledReason}
-          lastAdminReason={getLastAdminReason(selectedUser, users, search === '' && !query.hasNextPage)}
+          lastAdminReason={
+            selectedUser.id === query.data?.pages[0]?.lastAdminId
+              ? `${selectedUser.userName} is the only enabled administrator. Give another user the admin role first.`
+              : null
+          }
           isSelf={selectedUser.id === selfId}
           onClose={() => setQuery({ user: null })}
         />

@@ -104,7 +104,10 @@ export const AcmeSettingsDialog = ({ status, onClose }: DialogProps & { readonly
   const mutation = useApiMutation({
     run: api.acme.set.mutate,
     onSuccess: onClose,
-    onSettled: () => queryClient.invalidateQueries(trpc.acme.pathFilter()),
+    onSettled: () => {
+      void queryClient.invalidateQueries(trpc.uploadedCertificate.pathFilter());
+      return queryClient.invalidateQueries(trpc.acme.pathFilter());
+    },
   });
   const toRequest = (input: Input) => {
     if (existing === null) return { ...input, ifNoneMatch: '*' as const };
@@ -232,7 +235,7 @@ export const DeleteAcmeDialog = ({ onClose }: DialogProps) => (
     rule="admin"
     request={(api) => api.acme.delete.mutate}
     input={undefined}
-    refresh={(trpc) => [trpc.acme.pathFilter(), trpc.certificates.pathFilter()]}
+    refresh={(trpc) => [trpc.acme.pathFilter(), trpc.uploadedCertificate.pathFilter(), trpc.certificates.pathFilter()]}
     errorTitle="Failed to delete the ACME certificate"
     onClose={onClose}
   >

@@ -10,6 +10,7 @@ import { TimeText } from '../../components/time-text';
 import { YamlButton } from '../../components/yaml-view';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
+import { capitalizeSentence } from '../../lib/format';
 import { LIVE_FAST } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
@@ -81,14 +82,13 @@ export const AcmePanel = () => {
 
 const Actions = ({ status, onOpen }: { readonly status: AcmeStatus; readonly onOpen: (dialog: string) => void }) => {
   const disabledReason = usePageContext().disabledReasonFor('admin');
-  const uploaded = useQuery(useTRPC().uploadedCertificate.get.queryOptions()).data?.certificate;
-  const uploadedReason = uploaded ? 'Delete the uploaded certificate first.' : null;
+  const rejection = status.rejection ? capitalizeSentence(status.rejection) : null;
   if (status.settings === null)
     return (
       <Button
         size="small"
         icon={ShieldCheck}
-        disabledReason={disabledReason ?? uploadedReason}
+        disabledReason={disabledReason ?? rejection}
         onClick={() => onOpen('edit')}
       >
         Set up ACME

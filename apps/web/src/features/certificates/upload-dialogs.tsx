@@ -48,6 +48,7 @@ export const UploadCertificateDialog = ({ onClose, onUploaded, ...props }: Uploa
     onSettled: async () => {
       await queryClient.invalidateQueries(trpc.uploadedCertificate.pathFilter());
       void queryClient.invalidateQueries(trpc.certificates.pathFilter());
+      void queryClient.invalidateQueries(trpc.acme.pathFilter());
     },
   });
   const readInto = (field: 'files' | 'keys') => (_first: unknown, files: readonly File[]) =>
@@ -101,7 +102,7 @@ export const DeleteCertificateDialog = ({ onClose }: DialogProps) => (
     rule="admin"
     request={(api) => api.uploadedCertificate.delete.mutate}
     input={undefined}
-    refresh={(trpc) => [trpc.uploadedCertificate.pathFilter(), trpc.certificates.pathFilter()]}
+    refresh={(trpc) => [trpc.uploadedCertificate.pathFilter(), trpc.acme.pathFilter(), trpc.certificates.pathFilter()]}
     errorTitle="Failed to delete the certificate"
     onClose={onClose}
   >

@@ -8,6 +8,7 @@ import { createLazyDialog, usePreloadDialogs } from '../../components/lazy-dialo
 import { usePageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
+import { capitalizeSentence } from '../../lib/format';
 import { LIVE_SLOW } from '../../lib/query-options';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Button } from '../../ui/button';
@@ -24,9 +25,7 @@ const deleteDialog = createLazyDialog(() => import('./upload-dialogs').then((fil
 export const UploadPanel = () => {
   const trpc = useTRPC();
   const query = useQuery(trpc.uploadedCertificate.get.queryOptions(undefined, LIVE_SLOW));
-  const acmeReason = useQuery(trpc.acme.get.queryOptions()).data?.settings
-    ? 'Delete the ACME certificate first.'
-    : null;
+  const rejection = query.data?.rejection ? capitalizeSentence(query.data.rejection) : null;
   const disabledReason = usePageContext().disabledReasonFor('admin');
   const nowMs = useNow();
   const [searchParams, updateSearchParams] = useQueryParams();
@@ -44,7 +43,7 @@ export const UploadPanel = () => {
       note="For DNS names only, not for IP addresses"
       actions={
         <>
-          <Button size="small" icon={Upload} disabledReason={disabledReason ?? acmeReason} onClick={open('upload')}>
+          <Button size="small" icon={Upload} disabledReason={disabledReason ?? rejection} onClick={open('upload')}>
             Upload certificate
           </Button>
           {certificate && (
@@ -84,7 +83,7 @@ export const UploadPanel = () => {
           </Fact>
         </dl>
       )}
-      {query.data && dialog === 'upload' && (
+      {query.data && rejection === null && dialog === 'upload' && (
         <uploadDialog.Component hasCertificate={Boolean(certificate)} onUploaded={setUpload} onClose={open(null)} />
       )}
       {dialog === 'delete' && <deleteDialog.Component onClose={open(null)} />}

@@ -1,11 +1,11 @@
-import { isTaskOpen, type Task } from '@quorate/core/api/tasks';
+import type { Task } from '@quorate/core/api/tasks';
 import { useQueryClient } from '@tanstack/react-query';
 import { Shrink } from 'lucide-react';
 import { useEffect, useEffectEvent, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { usePageContext } from '../../components/page-context';
 import { OperationCards } from '../../components/tasks/task-details';
-import { refreshTasks, useOperations } from '../../components/tasks/task-queries';
+import { refreshTasks, useConflictReason, useOperations } from '../../components/tasks/task-queries';
 import { useTRPC } from '../../lib/api-context';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
@@ -18,18 +18,17 @@ export const DefragmentPanel = () => {
   const queryClient = useQueryClient();
   const { disabledReasonFor } = usePageContext();
   const [isOpen, setIsOpen] = useState(false);
-  const latest = useOperations().find(isDefragmentation);
-  const endedAt = latest?.endedAt;
+  const endedAt = useOperations().find(isDefragmentation)?.endedAt;
   const refreshUsage = useEffectEvent(() => void queryClient.invalidateQueries(trpc.database.usage.pathFilter()));
   useEffect(() => {
     if (endedAt) refreshUsage();
   }, [endedAt]);
-  const runningReason = latest && isTaskOpen(latest) ? 'A defragmentation is in progress.' : null;
+  const conflict = useConflictReason('hosts');
   const button = (
     <Button
       size="small"
       icon={Shrink}
-      disabledReason={disabledReasonFor('operator') ?? runningReason}
+      disabledReason={disabledReasonFor('operator') ?? conflict}
       onClick={() => setIsOpen(true)}
     >
       Defragment…

@@ -1,9 +1,9 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
+import { EVENT_SENTENCES } from '@quorate/core/events/describe-event';
 import type { QuorateEvent } from '@quorate/core/events/event';
 import { useQuery } from '@tanstack/react-query';
 import { LINK_CLASSES } from '../../components/compute-components';
-import { EVENT_STYLES } from '../../components/event-styles';
 import { ReadFailure } from '../../components/failure-notice';
 import { hostPagePath } from '../../components/host-link';
 import { JoinProgressView } from '../../components/join-progress';
@@ -178,10 +178,9 @@ const MemberEvents = ({ name }: { readonly name: string }) => {
 };
 
 const EventLine = ({ event }: { readonly event: QuorateEvent }) => {
-  const { icon: Icon, before, after } = EVENT_STYLES[event.type];
+  const { before, after } = EVENT_SENTENCES[event.type];
   return (
     <li className="flex items-start gap-x-2 max-sm:flex-wrap">
-      <Icon aria-hidden className="mt-0.5 size-3.5 shrink-0 text-faint" />
       <div className="min-w-0 flex-1">
         <p className="wrap-anywhere">
           {before} <span className="font-medium">{event.subject}</span> {after}
@@ -192,7 +191,7 @@ const EventLine = ({ event }: { readonly event: QuorateEvent }) => {
           </p>
         )}
       </div>
-      <span className="text-xs text-faint max-sm:w-full max-sm:pl-5.5">
+      <span className="text-xs text-faint max-sm:w-full">
         <TimeText at={event.at} />
       </span>
     </li>

@@ -49,11 +49,6 @@ export const RemoveMemberDialog = ({ member, disabledReason, onClose, onDone }: 
   return (
     <ConfirmDialog
       title={`${verb} ${label}?`}
-      description={
-        isLearner
-          ? 'Its join is rolled back. The host keeps its data and can join again.'
-          : 'The replica will be removed from the cluster immediately. Its data remains on its disk.'
-      }
       returnFocus={() => (isRemoved.current ? document.getElementById(REPLICAS_PANEL_ID) : null)}
       name={verdict === 'unsafe' ? label : null}
       verb={`${verb} ${label}`}
@@ -71,7 +66,7 @@ export const RemoveMemberDialog = ({ member, disabledReason, onClose, onDone }: 
       {preview.isError && (
         <FailureNotice failure={toApiFailure(preview.error)} errorTitle="Failed to check whether the removal is safe" />
       )}
-      {preview.data && !(isLearner && verdict === 'safe') && <RemovalPreviewView preview={preview.data} />}
+      {preview.data && <RemovalPreviewView preview={preview.data} />}
       {verdict === 'unsafe' && (
         <Checkbox checked={isForced} onChange={setIsForced}>
           <span className="font-medium">Remove anyway</span>

@@ -1,4 +1,4 @@
-import { describeActionKind, summarizeRequest } from '@quorate/core/audit/describe-action';
+import { describeEntry } from '@quorate/core/audit/describe-action';
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import { RelativeTime, TimeText } from '../../components/time-text';
 import { CopyBlock } from '../../ui/copy-block';
@@ -18,12 +18,7 @@ const actorKinds = {
 
 /** A drawer with the details of one audit log entry: actor, target, changed fields, request and hashes. */
 export const AuditDrawer = ({ entry, onClose }: { readonly entry: AuditEntry; readonly onClose: () => void }) => (
-  <Drawer
-    open
-    onClose={onClose}
-    title={`${describeActionKind(entry.action)}: ${summarizeRequest(entry)}`}
-    description={<AuditResult entry={entry} />}
-  >
+  <Drawer open onClose={onClose} title={describeEntry(entry)} description={<AuditResult entry={entry} />}>
     <dl className="grid grid-cols-2 gap-x-6 gap-y-4">
       <Fact name="User">
         <span className="font-medium wrap-anywhere">{entry.actor.name}</span>{' '}

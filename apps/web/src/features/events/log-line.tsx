@@ -1,7 +1,7 @@
-import { describeActionKind, summarizeRequest } from '@quorate/core/audit/describe-action';
+import { describeEntry } from '@quorate/core/audit/describe-action';
 import type { AuditEntry } from '@quorate/core/audit/entry';
+import { EVENT_SENTENCES } from '@quorate/core/events/describe-event';
 import type { QuorateEvent } from '@quorate/core/events/event';
-import { EVENT_STYLES } from '../../components/event-styles';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import type { QueryChanges } from '../../lib/use-query-params';
@@ -38,7 +38,7 @@ export const LogLine = ({ item, onChange }: { readonly item: LogItem; readonly o
 );
 
 const EventCells = ({ event, onSubject }: { readonly event: QuorateEvent; readonly onSubject: () => void }) => {
-  const { before, after } = EVENT_STYLES[event.type];
+  const { before, after } = EVENT_SENTENCES[event.type];
   // A detail that restates the sentence, such as "VM web started on host-0", replaces its end.
   const start = `${before} ${event.subject} `;
   const restated = event.detail.startsWith(start) ? event.detail.slice(start.length) : null;
@@ -67,7 +67,7 @@ const ChangeCells = ({ entry, onOpen }: { readonly entry: AuditEntry; readonly o
     <span className="truncate">{entry.actor.name}</span>
     <p className="truncate max-md:col-span-2">
       <button type="button" onClick={onOpen} className={BUTTON_CLASSES}>
-        {describeActionKind(entry.action)}: {summarizeRequest(entry)}
+        {describeEntry(entry)}
       </button>{' '}
       <span className="ml-2 text-soft">{entry.target}</span>
     </p>

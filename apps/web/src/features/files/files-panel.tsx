@@ -199,10 +199,7 @@ const DeleteFileDialog = ({ file: { name, sha256 }, onClose }: DeleteProps) => {
       errorTitle="Failed to delete the file"
       onClose={onClose}
     >
-      <p>
-        The file will be permanently deleted from every host. Cluster backups do not include file contents, so a restore
-        cannot recover it.
-      </p>
+      <p>The file will be permanently deleted from every host.</p>
     </ConfirmDialog>
   );
 };

@@ -1,6 +1,6 @@
 import type { RecoveryPlanOutput, RecoveryStatus, Survivor } from '@quorate/core/api/recovery';
 import { describe, expect, it } from 'vitest';
-import { describeSurvivor, getRecoveryDisabledReason, getRecoveryStage, secondsToWait } from './describe-recovery';
+import { describeSurvivor, getRecoveryDisabledReason, getRecoveryStage } from './describe-recovery';
 
 const recovery: NonNullable<RecoveryStatus['recovery']> = {
   by: 'ada',
@@ -62,12 +62,12 @@ const plan: RecoveryPlanOutput = {
   missing: [],
   losses: [],
   blockers: [],
-  replicasToStop: [],
+  replicasToStop: ['agreeing'],
   pauseWarning: null,
   confirmation: 'n1-g2',
 };
 
-describe('getRecoveryStage and secondsToWait', () => {
+describe('getRecoveryStage', () => {
   it.each([
     ['the cluster has quorum and was never recovered', { lostForMs: null }, 'has-quorum'],
     ['the quorum is lost', {}, 'lost'],
@@ -85,12 +85,6 @@ describe('getRecoveryStage and secondsToWait', () => {
   ] as const)('%s', (_title, overrides, stage) => {
     expect(getRecoveryStage(status(overrides))).toBe(stage);
   });
-
-  it('returns the remaining time for which quorum must stay lost', () => {
-    expect(secondsToWait({ lostForMs: 4_200, neededMs: 20_000 })).toBe(16);
-    expect(secondsToWait({ lostForMs: 20_000, neededMs: 20_000 })).toBeNull();
-    expect(secondsToWait({ lostForMs: null, neededMs: 20_000 })).toBeNull();
-  });
 });
 
 describe('describeSurvivor', () => {
@@ -100,7 +94,7 @@ describe('describeSurvivor', () => {
     ['an unreachable member', {}, 'Unreachable', null],
     [
       'a running member',
-      { report, reachableAddresses: ['https://n2:8443'] },
+      { name: 'agreeing', report, reachableAddresses: ['https://n2:8443'] },
       'Running',
       'This host will be stopped and must rejoin after the recovery.',
     ],
@@ -143,7 +137,6 @@ describe('getRecoveryDisabledReason', () => {
     verdict: 'warn',
   } as const;
   it.each([
-    ['waits in case quorum returns', status({ lostForMs: 19_500 }), {}, /recovery in 1 s/],
     ['reports a conflicting operation', status({ rejection: 'a restore is running' }), {}, /cannot start: a restore/],
     ['reports a blocker', status(), { plan: { ...plan, blockers: [blocker] } }, /more recent data/],
     [

@@ -24,24 +24,14 @@ export const getRecoveryStage = ({ recovery, lostForMs, generation }: RecoverySt
   return lostForMs === null ? 'has-quorum' : 'lost';
 };
 
-/**
- * Returns the number of seconds until a recovery may start. Returns null if quorum is not lost or has been lost for
- * long enough.
- */
-export const secondsToWait = ({
-  lostForMs,
-  neededMs,
-}: Pick<RecoveryStatus, 'lostForMs' | 'neededMs'>): number | null =>
-  lostForMs === null || lostForMs >= neededMs ? null : Math.ceil((neededMs - lostForMs) / 1_000);
-
 export type SurvivorDescription = { readonly tone: Tone; readonly label: string; readonly detail: string | null };
 
 /** Returns the status label of a member that may have survived, and what that status means for the recovery. */
 export const describeSurvivor = (
   survivor: Survivor,
-  plan: Pick<RecoveryPlanOutput, 'fromGeneration' | 'mostRecent'>,
+  plan: Pick<RecoveryPlanOutput, 'fromGeneration' | 'mostRecent' | 'replicasToStop'>,
 ): SurvivorDescription => {
-  const { isSelf, report, reachableAddresses, generation, rejection: rejectionReason, name } = survivor;
+  const { id, isSelf, reachableAddresses, generation, rejection: rejectionReason, name } = survivor;
   if (isSelf)
     return {
       tone: 'info',
@@ -54,7 +44,7 @@ export const describeSurvivor = (
       label: 'Already recovered',
       detail: 'The cluster has already been recovered without this host.',
     };
-  if (report !== null && rejectionReason === null)
+  if (plan.replicasToStop.includes(name || id))
     return {
       tone: 'warning',
       label: 'Running',
@@ -71,16 +61,13 @@ export const describeSurvivor = (
 
 /** Returns the reason why the recovery cannot be started, or null if it can. */
 export const getRecoveryDisabledReason = (
-  status: Pick<RecoveryStatus, 'rejection' | 'lostForMs' | 'neededMs'>,
+  status: Pick<RecoveryStatus, 'rejection'>,
   {
     plan,
     acceptLoss,
     typed,
   }: { readonly plan: RecoveryPlanOutput; readonly acceptLoss: boolean; readonly typed: string },
 ): string | null => {
-  const waitSeconds = secondsToWait(status);
-  if (waitSeconds !== null)
-    return `Quorum may still return automatically. You can start the recovery in ${waitSeconds} s.`;
   if (status.rejection !== null) return `The recovery cannot start: ${status.rejection}.`;
   const [blocker] = listBlockingChecks(plan.blockers, acceptLoss);
   if (blocker !== undefined) return `The recovery is blocked: ${blocker.detail}.`;

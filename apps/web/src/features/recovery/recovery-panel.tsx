@@ -29,6 +29,12 @@ export const RecoveryPanel = ({ currentUser }: { readonly currentUser: CurrentUs
       />
     );
   }
+  if (status.recoveringHost !== undefined)
+    return (
+      <Notice tone="info" role="status" title={`${status.recoveringHost} is recovering the cluster`}>
+        <p>{status.name} has stopped its etcd for that recovery, and must rejoin the cluster afterward.</p>
+      </Notice>
+    );
   const stage = getRecoveryStage(status);
   if (stage === 'has-quorum') return <HasQuorumPanel />;
   return (

@@ -1,11 +1,6 @@
+import { getChangedKinds } from '@quorate/core/browse/restore-changes';
 import { describe, expect, it } from 'vitest';
-import {
-  describeReplica,
-  describeRestoredCounts,
-  formatRestoreDuration,
-  getChangedKinds,
-  getRestoreTitle,
-} from './describe-restore';
+import { describeReplica, describeRestoredCounts, formatRestoreDuration, getRestoreTitle } from './describe-restore';
 import { createRestorePlan, createRestoreStatus, SNAPSHOT } from './testing/restores';
 
 describe('describeReplica', () => {

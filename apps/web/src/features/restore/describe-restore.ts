@@ -1,5 +1,5 @@
 /** Derives the display text of a full cluster restore from its status and its plan. */
-import type { RestorePlan, RestoreStatus } from '@quorate/core/api/restore';
+import type { RestoreStatus } from '@quorate/core/api/restore';
 import { isRestoreInProgress, type RestorePhase } from '@quorate/core/cluster-restore/restore/operation';
 import { formatPlural, formatSpan } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
@@ -62,7 +62,3 @@ export const describeRestoredCounts = ({ counts }: Pick<RestoreStatus, 'counts'>
   if (counts.differences.length === 0) return `Restored ${totals}. All record counts match the backup.`;
   return `Restored ${totals}. The record count differs from the backup for ${formatPlural(counts.differences.length, 'type')}.`;
 };
-
-/** Returns the record kinds that would lose or regain records, or whose changes are unknown. */
-export const getChangedKinds = ({ changes }: Pick<RestorePlan, 'changes'>): RestorePlan['changes'] =>
-  changes.filter(({ inSnapshot, now, lost, returning }) => inSnapshot !== now || lost !== 0 || returning !== 0);

@@ -1,4 +1,5 @@
 import type { RestorePlan } from '@quorate/core/api/restore';
+import { getChangedKinds } from '@quorate/core/browse/restore-changes';
 import { CheckList } from '../../components/check-list';
 import { Consequences } from '../../components/consequences';
 import { TimeText } from '../../components/time-text';
@@ -6,7 +7,6 @@ import { formatBytes, formatCount, formatList, formatPlural } from '../../lib/fo
 import { DataTable } from '../../ui/data-table';
 import { Notice } from '../../ui/notice';
 import { ChangeList } from './change-list';
-import { getChangedKinds } from './describe-restore';
 
 const CHECK_TITLES = {
   file: 'File',

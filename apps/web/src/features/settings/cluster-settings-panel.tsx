@@ -1,5 +1,6 @@
 import type { ClusterSetting, ClusterSettings } from '@quorate/core/api/cluster-settings';
 import { SETTING_GROUPS, SETTING_SECTIONS } from '@quorate/core/config/cluster-settings';
+import { formatSetting, getSettingField } from '@quorate/core/config/setting-labels';
 import { listSettingsNotes } from '@quorate/core/descriptions/cluster-settings';
 import { useQuery } from '@tanstack/react-query';
 import { Pencil } from 'lucide-react';
@@ -15,7 +16,6 @@ import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { Skeleton } from '../../ui/skeleton';
 import { WarningText } from '../../ui/warning-text';
-import { formatSetting, getSettingField } from '@quorate/core/config/setting-labels';
 import { type EditedSection, SettingsDialog } from './settings-dialog';
 import { clusterSettingsQuery } from './settings-query';
 

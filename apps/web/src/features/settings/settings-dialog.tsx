@@ -4,6 +4,7 @@ import {
   UpdateSettingsInputSchema,
 } from '@quorate/core/api/cluster-settings';
 import { getSettingUnit, isSettingKey, SETTING_GROUPS } from '@quorate/core/config/cluster-settings';
+import { formatSetting, getSettingField, getSizeUnit } from '@quorate/core/config/setting-labels';
 import { useQueryClient } from '@tanstack/react-query';
 import { type FieldProps, FormCheckbox, FormSelect, FormText, FormTextArea } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -11,7 +12,6 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useApiMutation } from '../../lib/use-api-mutation';
 import { Notice } from '../../ui/notice';
-import { formatSetting, getSettingField, getSizeUnit } from '@quorate/core/config/setting-labels';
 import { fromFieldText, toFieldText } from './setting-fields';
 
 /** The settings of one section, as they were when the dialog was opened. */

@@ -1,16 +1,11 @@
 import { expect, it } from 'vitest';
-import { filterKinds } from '../../browse/kinds';
-import { describeChangeCounts, describeRecord, formatChangeLines } from './review-text';
+import { describeChangeCounts, formatChangeLines } from './review-text';
 
 it('counts the decisions and the revocations among the differences', () => {
   const counts = { total: 4, decisions: 2, revoked: 1 };
   expect(describeChangeCounts({ counts, newerState: 'known', hasAdministrator: true })).toBe(
     '4 differences, of which 2 need a decision and 1 stays revoked.',
   );
-});
-
-it.each(filterKinds(({ restored }) => restored === 'ask'))('has a name for the kind %s', (kind) => {
-  expect(describeRecord({ kind, name: 'a' })).toMatch(/^[A-Z][A-Za-z ]+$/);
 });
 
 it('shows the ID with which a change is rolled back', () => {

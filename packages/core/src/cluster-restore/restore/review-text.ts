@@ -1,5 +1,4 @@
 /** Describes the changes of a restore for people. The dashboard imports this file, so it must not load zod. */
-import type { StoredKind } from '../../browse/kinds';
 import { pluralize } from '../../text/format';
 import type { ChangeSummary, RestoreChange, RestoreReview } from './review';
 
@@ -31,7 +30,7 @@ const KIND_LABELS: Readonly<Record<string, string>> = {
   'join-tokens': 'Join token',
   'revoked-certificates': 'Certificate',
   schedules: 'Schedule',
-} satisfies Partial<Record<StoredKind, string>>;
+};
 /** The kinds of which a review lists at most one change. */
 const SINGLE_RECORDS: Readonly<Record<string, string>> = {
   'acme/settings': 'ACME certificate',

@@ -186,7 +186,8 @@ export const planAdminsChange = async (
   return { admins: { stored, ids } };
 };
 
-const isAdmin = (record: UserRecord | null): boolean =>
+/** Returns true for an enabled administrator. */
+export const isAdmin = (record: UserRecord | null): boolean =>
   record !== null && record.role === 'admin' && !record.isDisabled;
 
 const applyUpdate = (record: UserRecord, input: UpdateUserInput): UserRecord => ({

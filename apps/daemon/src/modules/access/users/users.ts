@@ -13,7 +13,7 @@ import { withoutIdentityLink } from '../definitions/user';
 import { saveWithNewEpoch } from '../sessions/revoke-sessions';
 import { getLockoutId, isLockoutIdOf, type Throttle } from '../sessions/throttle';
 import { createListing, describeUser, type PageInfo, type PageRequest, paginate } from './describe';
-import { createUser, type EditDeps, getUser, removeUser, updateUser, userNotFoundError } from './edit-users';
+import { createUser, type EditDeps, getUser, isAdmin, removeUser, updateUser, userNotFoundError } from './edit-users';
 import { deriveTemporaryPassword } from './new-user';
 import type { createSetup } from './setup';
 
@@ -36,12 +36,17 @@ export const createUsersService = (deps: UsersDeps) => {
   }));
   return {
     /** Lists users, ordered by username. */
-    list: async (page: PageRequest): Promise<{ users: User[] } & PageInfo> => {
+    list: async (page: PageRequest): Promise<{ users: User[]; lastAdminId: string | undefined } & PageInfo> => {
       const { rows, ...pageInfo } = paginate(searchUsers(page.search), page, {
         ...byUserName,
         getKey: ({ value }) => byUserName.getKey(value),
       });
-      return { users: rows.map((user) => describeUser({ view, nowMs: deps.clock.now() }, user)), ...pageInfo };
+      const [admin, secondAdmin] = view
+        .users()
+        .values()
+        .filter(({ value }) => isAdmin(value));
+      const users = rows.map((user) => describeUser({ view, nowMs: deps.clock.now() }, user));
+      return { users, lastAdminId: secondAdmin === undefined ? admin?.value.id : undefined, ...pageInfo };
     },
     /**
      * Returns a user from the view.

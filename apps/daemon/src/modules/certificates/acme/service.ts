@@ -8,14 +8,17 @@ import { requireConditions, toEtag } from '../../../platform/store/write-conditi
 import type { AcmeClient } from './certbot';
 import { type AcmeLoopsContext, createAcmeLoops } from './loops';
 import { describeSharedCertificate } from './served-certificate';
-import { isSameAccount, requireCipher, requireTls, resolveSettings } from './settings';
+import { findRejection, isSameAccount, requireAccepted, requireCipher, resolveSettings } from './settings';
 import { ACME_CONTEXTS, createAcmeStore, type StoredAcme } from './store';
 
 /** Creates the service. Nothing is ordered or served until `follow` is called. */
 export const createAcmeService = (context: AcmeLoopsContext, acme: AcmeClient) => {
   const store = createAcmeStore(context.etcd);
   const loops = createAcmeLoops(context, { store, acme });
-  const get = async (signal: AbortSignal): Promise<AcmeStatus> => toStatus(await store.read(signal), context);
+  const get = async (signal: AbortSignal): Promise<AcmeStatus> => {
+    const stored = await store.read(signal);
+    return { ...toStatus(stored, context), rejection: findRejection(context, stored, 'acme')?.message };
+  };
   return {
     follow: loops.start,
     get,
@@ -38,12 +41,14 @@ export const createAcmeService = (context: AcmeLoopsContext, acme: AcmeClient) =
           requireConditions({ ifMatch, ifNoneMatch }, { subject: 'the ACME configuration', current, hint });
         return resolveSettings(input, before, cipher);
       };
-      resolve((await store.read(signal)).config);
-      requireTls(context);
+      const initial = await store.read(signal);
+      resolve(initial.config);
+      requireAccepted(context, initial, 'acme');
       await acme.requireInstalled(input.dns?.provider, signal);
       if (input.dns === undefined) await loops.requirePort();
-      await store.change(({ config: before, state, uploaded }) => {
-        if (uploaded !== null) throw uploadedError();
+      await store.change((stored) => {
+        requireAccepted(context, stored, 'acme');
+        const { config: before, state } = stored;
         const { settings, secrets, isChanged } = resolve(before);
         audit.change({ target: ACME_CERTIFICATE_NAME, before: before?.settings, after: settings });
         // A user who has fixed the cause and repeats the command must not get the earlier error.
@@ -132,10 +137,4 @@ const notConfiguredError = (): AppError =>
   new AppError('NOT_FOUND', {
     message: 'ACME is not configured',
     hint: 'Configure it with "quorate cluster certificate acme".',
-  });
-
-const uploadedError = (): AppError =>
-  new AppError('CONFLICT', {
-    message: 'ACME cannot be configured while a certificate is uploaded',
-    hint: 'Delete the uploaded certificate first, with "quorate cluster certificate delete".',
   });

@@ -9,7 +9,7 @@ import { splitPemCertificates } from '@quorate/pki/chain';
 import type { SecretCipher } from '@quorate/pki/secret-cipher';
 import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
-import { ACME_CONTEXTS } from './store';
+import { ACME_CONTEXTS, type StoredAcme } from './store';
 
 // @stored encrypted/acme-secrets
 export const SecretsSchema = z.object({ dns: z.string().nullable(), eab: z.string().nullable() });
@@ -23,13 +23,34 @@ export const requireCipher = ({ clusterKey }: Pick<ServiceContext, 'clusterKey'>
   throw new AppError('CLUSTER_KEY_MISSING', { message: 'this host does not have the cluster key yet' });
 };
 
-/** @throws AppError `INVALID_INPUT` if this replica's public listener uses plain HTTP. */
-export const requireTls = ({ config }: Pick<ServiceContext, 'config'>): void => {
-  if (config.listeners.public.tls !== 'off') return;
-  throw new AppError('INVALID_INPUT', {
-    message: 'this host cannot serve a certificate, because listeners.public.tls is off',
-    hint: 'Set listeners.public.tls to auto, or configure the certificate in the reverse proxy.',
-  });
+/** Returns the error for any certificate from this source: TLS is off on this host, or the other source is in use. */
+export const findRejection = (
+  { config }: Pick<ServiceContext, 'config'>,
+  stored: StoredAcme,
+  source: 'acme' | 'upload',
+): AppError | null => {
+  if (config.listeners.public.tls === 'off')
+    return new AppError('INVALID_INPUT', {
+      message: 'this host cannot serve a certificate, because listeners.public.tls is off',
+      hint: 'Set listeners.public.tls to auto, or configure the certificate in the reverse proxy.',
+    });
+  if (source === 'acme' && stored.uploaded !== null)
+    return new AppError('CONFLICT', {
+      message: 'ACME cannot be configured while a certificate is uploaded',
+      hint: 'Delete the uploaded certificate first, with "quorate cluster certificate delete".',
+    });
+  if (source === 'upload' && (stored.config !== null || stored.isUnreadable))
+    return new AppError('CONFLICT', {
+      message: 'a certificate cannot be uploaded while ACME is configured',
+      hint: 'Delete the ACME certificate first, with "quorate cluster certificate delete --acme".',
+    });
+  return null;
+};
+
+/** Throws the error of `findRejection`, if there is one. */
+export const requireAccepted = (...request: Parameters<typeof findRejection>): void => {
+  const rejection = findRejection(...request);
+  if (rejection !== null) throw rejection;
 };
 
 /** @throws AppError `DECRYPTION_FAILED` if the cipher does not have the right key. */

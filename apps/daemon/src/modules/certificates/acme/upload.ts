@@ -9,7 +9,7 @@ import type { Parsing } from '../../../platform/parsing/service';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { requireConditions } from '../../../platform/store/write-conditions';
 import { describeSharedCertificate } from './served-certificate';
-import { requireCipher, requireTls } from './settings';
+import { findRejection, requireAccepted, requireCipher } from './settings';
 import { ACME_CONTEXTS, createAcmeStore, type StoredAcme } from './store';
 
 export const createUploadService = (
@@ -18,7 +18,10 @@ export const createUploadService = (
 ) => {
   const store = createAcmeStore(context.etcd);
   return {
-    get: async (signal: AbortSignal) => toStatus((await store.read(signal)).uploaded),
+    get: async (signal: AbortSignal): Promise<UploadedCertificate> => {
+      const stored = await store.read(signal);
+      return { ...toStatus(stored.uploaded), rejection: findRejection(context, stored, 'upload')?.message };
+    },
 
     /**
      * Validates the files, and replaces the uploaded certificate.
@@ -28,7 +31,7 @@ export const createUploadService = (
      */
     set: async ({ ifMatch, ifNoneMatch, ...input }: CertificateUpload, mutation: AuditedMutationContext) => {
       const { actor, audit, idempotency, signal } = mutation;
-      requireTls(context);
+      requireAccepted(context, await store.read(signal), 'upload');
       // An idle daemon does not load node-forge.
       const { certificateUploadParser } = await import('@quorate/pki/certificate-upload');
       const { certPem, keyPem, warnings } = await parsing
@@ -43,11 +46,7 @@ export const createUploadService = (
       const uploaded = { v: 1 as const, certPem, ciphertext };
       const status = toStatus(uploaded);
       await store.change((stored) => {
-        if (stored.config !== null || stored.isUnreadable)
-          throw new AppError('CONFLICT', {
-            message: 'a certificate cannot be uploaded while ACME is configured',
-            hint: 'Delete the ACME certificate first, with "quorate cluster certificate delete --acme".',
-          });
+        requireAccepted(context, stored, 'upload');
         const current = stored.uploaded === 'unreadable' ? null : stored.uploaded;
         const target = { subject: 'an uploaded certificate', current: current && {}, hint: 'Replace it instead.' };
         if (!idempotency.isRetry || current?.certPem !== certPem) requireConditions({ ifMatch, ifNoneMatch }, target);

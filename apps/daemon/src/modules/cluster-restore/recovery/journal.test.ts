@@ -50,7 +50,7 @@ describe('the recovery journal', () => {
     expect((await open()).current()).toMatchObject({
       outcome: 'open',
       steps: [
-        { text: 'ada requested recovery as a single-replica cluster on this host' },
+        { text: 'ada requested recovery as a single-host cluster on this host' },
         { text: 'one' },
         { text: 'two' },
       ],

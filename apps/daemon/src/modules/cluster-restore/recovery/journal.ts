@@ -116,7 +116,7 @@ export const openRecoveryJournal = async ({ dataDir, clock, failpoint }: Deps): 
   };
   const createStep = (text: string) => ({ atMs: clock.now(), text });
   const createRecord = ({ by, parameters: params }: Pick<RecoveryRequest, 'by' | 'parameters'>) => {
-    const steps = [createStep(`${by.name} requested recovery as a single-replica cluster on this host`)];
+    const steps = [createStep(`${by.name} requested recovery as a single-host cluster on this host`)];
     return {
       v: 1 as const,
       by,

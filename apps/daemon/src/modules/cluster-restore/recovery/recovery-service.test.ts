@@ -129,7 +129,7 @@ describe('starting a recovery', () => {
     await expect(service.apply(CONFIRMED, REQUESTER, NEVER)).rejects.toMatchObject({
       message: expect.stringContaining('in progress'),
     });
-    expect(await service.view()).toMatchObject({ rejection: 'the replica is running its own recovery' });
+    expect(await service.view()).toMatchObject({ rejection: 'the host is running its own recovery' });
     await expect
       .poll(() => calls, { timeout: 20_000 })
       .toEqual(['stop-etcd https://n2:8443', 'stopped', 'release https://n2:8443', 'restarted']);
@@ -167,7 +167,7 @@ describe('starting a recovery', () => {
     const { service } = await createService({ order }, [makeRunningPeer('n2')]);
     await expect(service.apply(CONFIRMED, REQUESTER, NEVER)).rejects.toMatchObject({
       message: expect.stringContaining(
-        'its Raft log is newer (index 101) than the log on the recovering replica (index 100)',
+        'its Raft log is newer (index 101) than the log on the recovering host (index 100)',
       ),
     });
   });
@@ -180,8 +180,9 @@ describe('starting a recovery', () => {
       NEVER,
     );
     await expect(service.apply(CONFIRMED, REQUESTER, NEVER)).rejects.toMatchObject({
-      message: 'this replica has stopped its etcd so that n2 can recover the cluster',
+      message: 'this host has stopped its etcd so that n2 can recover the cluster',
     });
+    expect(await service.status()).toMatchObject({ recoveringHost: 'n2' });
   });
 });
 

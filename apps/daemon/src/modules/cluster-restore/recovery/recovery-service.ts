@@ -75,16 +75,17 @@ export const createRecoveryService = (deps: RecoveryServiceDeps): RecoveryServic
   const isInProgress = (): boolean => isStarting || deps.journal.current()?.outcome === 'open';
   const standAside = createStandAside({
     ...deps,
-    findStopBlocker: () => (isInProgress() ? 'the replica is running its own recovery' : checkQuorumLoss(deps)),
+    findStopBlocker: () => (isInProgress() ? 'the host is running its own recovery' : checkQuorumLoss(deps)),
   });
   const rejection = (): string | null => {
     const recoveringReplica = standAside.recoveringReplica();
-    if (isInProgress()) return 'a recovery is already in progress on this replica';
+    if (isInProgress()) return 'a recovery is already in progress on this host';
     return recoveringReplica === null
       ? checkQuorumLoss(deps)
-      : `this replica has stopped its etcd so that ${recoveringReplica} can recover the cluster`;
+      : `this host has stopped its etcd so that ${recoveringReplica} can recover the cluster`;
   };
-  const status = () => buildStatus(deps, rejection());
+  const status = () =>
+    buildStatus(deps, { rejection: rejection(), recoveringHost: standAside.recoveringReplica() ?? undefined });
   return {
     ...standAside,
     report: async (signal) => listMembers(await deps.surveyCluster(signal)),
@@ -163,7 +164,7 @@ const stopPeers = async (
       const { report } = await deps.order(replicaUrl ?? '', { order: 'stop-etcd', report: local, acceptLoss }, signal);
       if (!acceptLoss && compareLogs(report, local) > 0)
         throw rejectionError(
-          `its Raft log is newer (index ${report.lastIndex}) than the log on the recovering replica (index ${local.lastIndex})`,
+          `its Raft log is newer (index ${report.lastIndex}) than the log on the recovering host (index ${local.lastIndex})`,
         );
       return name;
     }),
@@ -173,8 +174,8 @@ const stopPeers = async (
   if (failure?.status !== 'rejected') return;
   await release(deps, others);
   throw rejectionError(
-    `${others[failedIndex]?.name ?? 'another replica'} did not stop its etcd for the recovery: ${toAppError(failure.reason).message}`,
-    'Stop quorated on that replica, then retry.',
+    `${others[failedIndex]?.name ?? 'another host'} did not stop its etcd for the recovery: ${toAppError(failure.reason).message}`,
+    'Stop quorated on that host, then retry.',
   );
 };
 
@@ -196,21 +197,24 @@ const rebuildAndRestart = async (
   { others, recoverDeps }: { readonly others: readonly PeerState[]; readonly recoverDeps: RecoverDeps },
 ): Promise<void> => {
   await deps.stopEtcd();
-  await deps.journal.note('stopped etcd on this replica');
+  await deps.journal.note('stopped etcd on this host');
   if (await prepareRequestedRecovery({ journal: deps.journal, recoverDeps }))
-    await deps.journal.note('restarting this replica to switch to the recovered data');
+    await deps.journal.note('restarting Quorate to switch to the recovered data');
   else await release(deps, others);
   deps.restartSoon();
 };
 
-const buildStatus = async (deps: RecoveryServiceDeps, rejection: string | null): Promise<RecoveryStatus> => {
+const buildStatus = async (
+  deps: RecoveryServiceDeps,
+  obstacles: Pick<RecoveryStatus, 'rejection' | 'recoveringHost'>,
+): Promise<RecoveryStatus> => {
   const latest = deps.journal.current();
   return {
     name: deps.selfName,
     generation: deps.generation,
     lostForMs: deps.lossTimer.elapsedMs(),
     neededMs: deps.neededMs,
-    rejection,
+    ...obstacles,
     recovery: latest === null ? null : await describeRecovery(deps.dataDir, latest),
   };
 };

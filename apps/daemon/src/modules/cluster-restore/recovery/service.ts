@@ -126,7 +126,7 @@ const trackQuorumLoss = async (
 
 const checkNotOnlyVoter = ({ observer }: RecoveryContext): string | null =>
   observer.feed.get().quorum.voters === 1
-    ? 'recovery does not apply, because this replica is the only voter; check why its etcd is not running'
+    ? 'recovery does not apply, because this host is the only voter; check why its etcd is not running'
     : null;
 
 /** Collects the reports of this replica and of all other members. */

@@ -65,7 +65,7 @@ describe('a replica that is ordered to stand aside', () => {
     const newer = createSurvivor({ getLocalReport: async () => makeReport('n2', { lastIndex: '101' }) });
     await expect(newer.orderStop()).rejects.toMatchObject({
       message: expect.stringContaining(
-        'its Raft log is newer (index 101) than the log on the recovering replica (index 100)',
+        'its Raft log is newer (index 101) than the log on the recovering host (index 100)',
       ),
     });
     await newer.orderStop('n1', { acceptLoss: true });

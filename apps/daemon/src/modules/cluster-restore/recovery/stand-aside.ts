@@ -28,7 +28,7 @@ export type StandAsideDeps = {
 };
 
 export type StandAside = {
-  /** Returns the replica for which this replica has stopped its etcd, or null if there is none. */
+  /** Returns the replica for which this host has stopped its etcd, or null if there is none. */
   readonly recoveringReplica: () => string | null;
   /** Returns this replica's report, and why it would refuse to stop. */
   readonly view: () => Promise<PeerRecovery>;
@@ -46,7 +46,7 @@ export const createStandAside = (deps: StandAsideDeps): StandAside => {
   const findRejectionReason = (name: string): string | null =>
     recoveringReplica === null || recoveringReplica === name
       ? deps.findStopBlocker()
-      : `the replica has already stopped its etcd for a recovery on ${recoveringReplica}`;
+      : `the host has already stopped its etcd for a recovery on ${recoveringReplica}`;
 
   const stopForRecovery = async (
     { report, acceptLoss }: Extract<RecoveryOrder, { order: 'stop-etcd' }>,
@@ -66,7 +66,7 @@ export const createStandAside = (deps: StandAsideDeps): StandAside => {
       throw rejectionError('the recovery request is from a different cluster or cluster generation');
     if (!acceptLoss && compareLogs(local, report) > 0)
       throw rejectionError(
-        `its Raft log is newer (index ${local.lastIndex}) than the log on the recovering replica (index ${report.lastIndex})`,
+        `its Raft log is newer (index ${local.lastIndex}) than the log on the recovering host (index ${report.lastIndex})`,
       );
     recoveringReplica = name;
     deps.logger.warn({ recoveringReplica: name }, 'stopping etcd because another replica is recovering the cluster');

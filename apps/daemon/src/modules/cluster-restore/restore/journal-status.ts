@@ -22,7 +22,8 @@ export const isSwitchingData = (record: RestoreRecord | null): boolean =>
 
 /** Returns whether a recovery or a restore on one host has replaced the cluster in which the operation ended. */
 export const isSuperseded = ({ phase, operation }: RestoreRecord, generation: number): boolean =>
-  !isRestoreInProgress({ phase }) && generation > (phase === 'done' ? operation.toGeneration : operation.fromGeneration);
+  !isRestoreInProgress({ phase }) &&
+  generation > (phase === 'done' ? operation.toGeneration : operation.fromGeneration);
 
 const hasSwitched = ({ phase }: RestoreRecord): boolean => isCommitted(phase) && phase !== 'committed';
 

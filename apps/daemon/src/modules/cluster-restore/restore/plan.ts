@@ -125,7 +125,7 @@ const CONSEQUENCES = [
   'The key-value store, file names, queues and jobs return to the backup. VMs, images, hosts and settings keep their newer state. So do projects, pools, network rules, schedules and alert channels, unless you roll them back in the review.',
   'Each control plane host keeps the current data until the next restore, so you can revert with "quorate cluster restore undo". Events and the audit log are preserved.',
   'All users are signed out and must sign in with their current passwords and two-factor settings. Users, roles, tokens and keys that were added after the backup are removed. Those that were deleted or revoked after the backup stay revoked.',
-  'The cluster is on hold until every host has reported. If something needs a decision, the hold lasts until an administrator runs "quorate cluster restore accept". Running VMs are not affected.',
+  'The cluster is on hold until every host has reported. If something needs a decision, the hold lasts until an administrator accepts the review. Running VMs are not affected.',
   'Webhooks and commands that were unfinished when the backup was created are canceled, unless you choose to run them again. Other running jobs count as lost attempts. Host joins and removals that were in progress are discarded.',
   'Writes are unavailable for a few seconds while the hosts switch to the restored data.',
 ];

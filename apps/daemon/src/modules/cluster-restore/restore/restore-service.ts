@@ -103,7 +103,8 @@ export const createRestoreService = (deps: RestoreServiceDeps) => {
       const isRecentRejection = isRejected && deps.clock.now() - pending.operation.startedAtMs < REJECTION_VISIBLE_MS;
       const record = isRejected ? journal.current() : (pending ?? journal.current());
       return {
-        restore: record === null || isSuperseded(record, deps.generation) ? null : await buildStatus(context, record, signal),
+        restore:
+          record === null || isSuperseded(record, deps.generation) ? null : await buildStatus(context, record, signal),
         refused: isRecentRejection ? toRejectedStatus(pending) : null,
       };
     },

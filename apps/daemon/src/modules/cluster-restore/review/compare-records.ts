@@ -54,8 +54,7 @@ const compareRecord = (
   const details = describeDifferences(kind, versions, { isKept });
   if (details.length === 0) return { write };
   const change = { key, kind, name: versions.id || 'cluster', details };
-  if (isKept)
-    return { write, change: { ...change, action: 'kept' } };
+  if (isKept) return { write, change: { ...change, action: 'kept' } };
   const offer = { key, value: target?.value ?? null };
   const rollBackId = getRollBackId(key);
   if (rollBackId !== keyToPath(key)) return { write, offer };

@@ -59,7 +59,9 @@ export const describeDifferences = (
 };
 
 const listLeaves = (field: string, value: unknown): (readonly [string, unknown])[] =>
-  isRecord(value) ? Object.entries(value).flatMap(([name, part]) => listLeaves(`${field}.${name}`, part)) : [[field, value]];
+  isRecord(value)
+    ? Object.entries(value).flatMap(([name, part]) => listLeaves(`${field}.${name}`, part))
+    : [[field, value]];
 
 /** Converts a path such as `spec.healthCheck.intervalMs` to "Health check interval". */
 const formatLabel = (field: string): string => {

@@ -216,9 +216,7 @@ const describeGrants = (
   const lost = subtract(current, result).map((label) => `No longer valid: ${label}.`);
   const remaining = new Set(result.values());
   const revoked = subtract(target, result).map((label) =>
-    remaining.has(label)
-      ? `Stays replaced: ${label}. The newer one applies.`
-      : `Stays revoked: ${label}.`,
+    remaining.has(label) ? `Stays replaced: ${label}. The newer one applies.` : `Stays revoked: ${label}.`,
   );
   const changes = [
     { action: getAction(existed, exists), details: [...gained, ...lost] },

@@ -1,7 +1,7 @@
 // Tests what a restore changes and what it must not change, without etcd.
 
 import { filterKinds } from '@quorate/core/browse/kinds';
-import { needsAcceptance } from '@quorate/core/cluster-restore/restore/review-text';
+import { describeRecord, needsAcceptance } from '@quorate/core/cluster-restore/restore/review-text';
 import { publicKeySha256 } from '@quorate/pki/chain';
 import { generateKey } from '@quorate/pki/keys';
 import { nodeSerial } from '@quorate/pki/names';
@@ -175,6 +175,7 @@ describe('a restore whose newer state is lost', () => {
 
 describe('the list of changes', () => {
   it.each(filterKinds(({ restored }) => restored === 'ask'))('asks before %s returns or changes', (kind) => {
+    expect(describeRecord({ kind, name: 'a' })).toMatch(/^[A-Z][A-Za-z ]+$/);
     const record = (value: string) => ({ [`${kind}/a`]: { value } });
     const offered = [{ key: pathToKey(`${kind}/a`), value: Buffer.from('{"value":"old"}') }];
     for (const current of [{}, record('new')]) {
@@ -216,6 +217,11 @@ describe('the list of changes', () => {
     const { read, summary } = restore(vm('web', { labels: { tier: 'db' } }), { ...vm('web'), ...vm('deleted') });
     expect([read('compute/vms/web').metadata.labels, read('compute/vms/deleted')]).toEqual([{ tier: 'db' }, null]);
     expect(needsAcceptance(summary)).toBe(false);
+  });
+
+  it('keeps the record of a recovery kit that is newer than the backup', () => {
+    const { read, lines } = restore({ 'recovery-kit': { createdBy: 'ada' } }, {});
+    expect([read('recovery-kit'), lines]).toEqual([{ createdBy: 'ada' }, []]);
   });
 
   it('shows no secret', () => {
