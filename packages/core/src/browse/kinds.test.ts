@@ -27,7 +27,7 @@ describe('record kinds', () => {
   it('return unasked only if they are known to grant no access and to send no data out', () => {
     expect(filterKinds(({ restored, category }) => restored === 'old' && category === undefined)).toEqual([
       // A restore needs the keys of its data. Revoked certificates stay revoked.
-      ...['ca', 'cluster-key', 'recovery-kit', 'restored', 'duties'],
+      ...['ca', 'cluster-key', 'restored', 'duties'],
       ...['kv/keys', 'files/names', 'compute/vm-backups', 'compute/backup-repositories'],
       // The review asks about unfinished webhooks and commands as a whole.
       ...['jobs/queues', 'jobs/pages', 'jobs/completions', 'jobs/standalone', 'jobs/waiting', 'jobs/finished'],
