@@ -100,7 +100,11 @@ describe('quorate cluster restore', () => {
     const id = '00112233445566aa';
     const replicas = [{ name: 'n2', isReachable: false, phase: null }];
     await getCluster().spy('restore.undo', { id });
-    await getCluster().spy('restore.status', { restore: restoreStatus({ id, phase: 'done', replicas }), refused: null, review: null });
+    await getCluster().spy('restore.status', {
+      restore: restoreStatus({ id, phase: 'done', replicas }),
+      refused: null,
+      review: null,
+    });
     expect(await outputOf(`cluster restore undo ${id} --yes`)).toMatch(/n2 +unreachable/);
   });
 
