@@ -1,6 +1,7 @@
 import { Plus } from 'lucide-react';
 import { usePageContext } from '../../components/page-context';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { Button } from '../../ui/button';
 
 export const AddHostButton = () => (
@@ -8,7 +9,7 @@ export const AddHostButton = () => (
     variant="primary"
     icon={Plus}
     disabledReason={usePageContext().disabledReasonFor('admission')}
-    onClick={() => navigate('/add-host')}
+    onClick={() => navigate(pageLink('/add-host'))}
   >
     Add host
   </Button>

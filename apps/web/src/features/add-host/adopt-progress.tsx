@@ -9,6 +9,7 @@ import { TextWithTimes } from '../../components/text-with-times';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { capitalizeSentence } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { Skeleton } from '../../ui/skeleton';
@@ -102,7 +103,10 @@ const StateView = ({ state, join }: { readonly state: AdoptState; readonly join:
             <CircleCheck aria-hidden className="size-4 shrink-0 text-ok" />
             <span>
               <span className="font-semibold wrap-anywhere">{getHostLabel(state)}</span> is now a voter in this cluster.{' '}
-              <PageLink href="/control-plane" className="font-medium text-accent underline-offset-4 hover:underline">
+              <PageLink
+                href={pageLink('/control-plane')}
+                className="font-medium text-accent underline-offset-4 hover:underline"
+              >
                 View replicas
               </PageLink>
               .

@@ -3,6 +3,7 @@ import { PageLink } from '../../components/page-link';
 import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import { capitalizeSentence } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { Notice } from '../../ui/notice';
 import { StatusLabel } from '../../ui/status-label';
 import type { JoinAttempt } from './join-attempts';
@@ -103,7 +104,7 @@ const JoinAttemptBody = ({ attempt: { name, outcome, join, error } }: { readonly
 };
 
 const EventsLink = () => (
-  <PageLink href="/events" className="font-medium text-accent underline-offset-4 hover:underline">
+  <PageLink href={pageLink('/events')} className="font-medium text-accent underline-offset-4 hover:underline">
     event log
   </PageLink>
 );

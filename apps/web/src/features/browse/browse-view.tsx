@@ -3,10 +3,12 @@
  * backup. It only reads; the page passes in the dialog that restores records. The state is stored in the URL, so that a
  * view can be reloaded and shared.
  */
+
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { ReactNode } from 'react';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
+import { pageLink } from '../../lib/page-link';
 import { useQueryParams } from '../../lib/use-query-params';
 import { Notice } from '../../ui/notice';
 import { type BrowseParams, readBrowseParams, toQueryChanges } from './browse-params';
@@ -52,7 +54,10 @@ export const BrowseView = ({ restoreDialog }: BrowseViewProps) => {
 const UnavailableNotice = ({ title, children }: { readonly title: string; readonly children: ReactNode }) => (
   <Notice tone="neutral" title={title}>
     <p className="text-soft">{children}</p>
-    <PageLink href="/backups" className="self-start underline decoration-field underline-offset-4 hover:text-ink">
+    <PageLink
+      href={pageLink('/backups')}
+      className="self-start underline decoration-field underline-offset-4 hover:text-ink"
+    >
       View all backups
     </PageLink>
   </Notice>

@@ -6,6 +6,7 @@ import { PageLink } from '../../components/page-link';
 import { PageTabs } from '../../components/page-tabs';
 import { useTRPC } from '../../lib/api-context';
 import { formatBytes, formatCount, formatList, formatTimestamp } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { usePreference } from '../../lib/preference';
 import { timeZonePreference } from '../../lib/time-zone';
 import { CopyButton } from '../../ui/copy-button';
@@ -23,7 +24,7 @@ export const SnapshotHeader = ({ params }: { readonly params: BrowseParams }) =>
   return (
     <header className="flex flex-col gap-2">
       <PageLink
-        href={`/backups?name=${snapshot}`}
+        href={pageLink('/backups', { name: snapshot })}
         className="inline-flex items-center gap-1.5 self-start rounded-sm text-soft underline decoration-field underline-offset-4 hover:text-ink"
       >
         <ArrowLeft aria-hidden className="size-4" />

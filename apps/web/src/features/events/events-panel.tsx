@@ -4,6 +4,7 @@ import { ListState } from '../../components/list-state';
 import { PageLink } from '../../components/page-link';
 import { type Trpc, useTRPC } from '../../lib/api-context';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
 import { LogLine } from './log-line';
@@ -20,7 +21,7 @@ export const EventsPanel = () => {
       title="Recent activity"
       actions={
         <PageLink
-          href="/events"
+          href={pageLink('/events')}
           className="text-xs text-soft underline decoration-field underline-offset-4 hover:text-ink"
         >
           Open the log
@@ -39,7 +40,7 @@ export const EventsPanel = () => {
             <li key={event.id}>
               <LogLine
                 item={toEventItem(event)}
-                onChange={({ subject }) => navigate(`/events?subject=${encodeURIComponent(subject ?? '')}`)}
+                onChange={({ subject }) => navigate(pageLink('/events', { subject: subject ?? '' }))}
               />
             </li>
           ))}

@@ -6,6 +6,7 @@ import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { formatShortId } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { Fact } from '../../ui/fact';
 import { jobQuery } from './job-queries';
 
@@ -19,7 +20,7 @@ export const JobFacts = ({ job }: { readonly job: Job }) => (
   <dl className="grid grid-cols-2 gap-x-6 gap-y-3">
     <Fact name="Queue">
       <PageLink
-        href={`/jobs?queue=${encodeURIComponent(job.queue)}`}
+        href={pageLink('/jobs', { queue: job.queue })}
         className="underline decoration-field underline-offset-4 hover:decoration-current"
       >
         {job.queue}
@@ -67,7 +68,7 @@ const JobDependencies = ({ ids }: { readonly ids: readonly string[] }) => {
       {ids.map((id, index) => (
         <li key={id} className="inline-flex items-center gap-2">
           <PageLink
-            href={`/jobs?id=${id}`}
+            href={pageLink('/jobs', { id })}
             title={id}
             className="font-mono text-xs underline decoration-field underline-offset-4 hover:decoration-current"
           >

@@ -4,6 +4,7 @@ import { Gauge, History, Pause, Play, Waves } from 'lucide-react';
 import { JOB_PHASE_STYLES } from '../../components/jobs/job-phase';
 import { PageLink } from '../../components/page-link';
 import { formatCount } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { Button } from '../../ui/button';
 import { StatusLabel } from '../../ui/status-label';
 import { TONE_STYLES, type Tone } from '../../ui/tone';
@@ -28,7 +29,7 @@ export const QueueItem = ({ queue, disabledReason, onAction }: QueueItemProps) =
     >
       <div className="flex min-w-0 flex-wrap items-center gap-x-3">
         <PageLink
-          href={`/jobs?queue=${encodeURIComponent(name)}`}
+          href={pageLink('/jobs', { queue: name })}
           className="truncate font-semibold underline-offset-4 hover:underline"
         >
           {name}
@@ -148,7 +149,7 @@ const PhaseCountLinks = ({ name, counts }: { readonly name: string; readonly cou
         return (
           <li key={phase}>
             <PageLink
-              href={`/jobs?queue=${encodeURIComponent(name)}&phase=${phase}`}
+              href={pageLink('/jobs', { queue: name, phase })}
               className="inline-flex min-h-6 items-center gap-1.5 underline-offset-4 hover:underline"
             >
               <Icon aria-hidden className={`size-3.5 shrink-0 ${TONE_STYLES[phaseStyle.tone].text}`} />

@@ -10,6 +10,7 @@ import { WizardStep } from '../../components/wizard-step';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 import { capitalizeSentence, formatCount } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { Fact } from '../../ui/fact';
 import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
@@ -139,7 +140,7 @@ const RecoveryResult = ({ status }: { readonly status: RecoveryStatus }) => {
       >
         <p className="text-soft">
           The cluster cannot tolerate a failure now.{' '}
-          <PageLink href="/add-host" className="font-medium text-accent underline underline-offset-4">
+          <PageLink href={pageLink('/add-host')} className="font-medium text-accent underline underline-offset-4">
             Add two hosts
           </PageLink>{' '}
           on new or wiped hosts. To rejoin an old host, run{' '}

@@ -6,6 +6,7 @@ import { RelativeTime, TimeText } from '../../components/time-text';
 import { YamlButton } from '../../components/yaml-view';
 import { describeTiming } from '../../lib/describe-timing';
 import { formatPlural } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { Button } from '../../ui/button';
 import { StatusLabel } from '../../ui/status-label';
 import { LocalAndUtcTime } from './local-and-utc-time';
@@ -59,7 +60,7 @@ export const ScheduleItem = ({ schedule, disabledReason, onAction }: ScheduleIte
             <>
               Last run{' '}
               <PageLink
-                href={`/jobs?id=${schedule.last.jobId}`}
+                href={pageLink('/jobs', { id: schedule.last.jobId })}
                 className="underline decoration-field underline-offset-4 hover:decoration-current"
               >
                 <TimeText at={schedule.last.at} />

@@ -9,6 +9,7 @@ import { useEffect, useState, useTransition } from 'react';
 import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 import { capitalizeSentence } from '../../lib/format';
 import { toHref } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { useSession } from '../../lib/session/session-context';
 import { Notice } from '../../ui/notice';
 
@@ -103,7 +104,7 @@ const JoinNextSteps = ({ role, clusterUrl, isFinished }: SetupJoinOutput & { rea
       {!isFinished &&
         " If the join fails, this page shows the error. If it succeeds, this page may not change, so check the cluster's dashboard."}
     </p>
-    <a href={`${clusterUrl}/hosts`} className={LINK_CLASSES}>
+    <a href={`${clusterUrl}${pageLink('/hosts')}`} className={LINK_CLASSES}>
       Open the cluster's dashboard
     </a>
   </>
@@ -117,7 +118,7 @@ const RecoveryNextSteps = ({ isFinished }: { readonly isFinished: boolean }) => 
       fingerprint. Then sign in as a user of the restored cluster, and restore the VMs.
     </p>
     {/* Only a page load lets the user accept the new certificate. */}
-    <a href={toHref('/recovery')} className={LINK_CLASSES}>
+    <a href={toHref(pageLink('/recovery'))} className={LINK_CLASSES}>
       Continue to site recovery
     </a>
   </>

@@ -205,15 +205,20 @@ const SignInAlternatives = ({ onUseToken }: Pick<SignInFormProps, 'onUseToken'>)
   </p>
 );
 
+/** Replaces a hint that leads to a page, which a user who is signed out cannot open. */
+const getSignInHint = ({ code }: ApiFailure): string | null => {
+  if (code === 'NO_QUORUM')
+    return 'Signing in with a password requires quorum. Start the hosts that are down, or use an API token. If the hosts are permanently lost, run "sudo quorate cluster recover status" on this host.';
+  return code === 'TIMEOUT'
+    ? 'Try again in a moment. If the problem persists, run "sudo quorate status" on this host.'
+    : null;
+};
+
 const SignInFailure = ({ failure }: { readonly failure: ApiFailure }) => (
   <FailureNotice
     failure={failure}
     errorTitle={failure.code === 'SIGN_IN_LOCKED' ? 'Sign-in is temporarily locked' : 'Failed to sign in'}
-    hint={
-      failure.code === 'NO_QUORUM'
-        ? 'Signing in with a password requires quorum. Start the hosts that are down, or use an API token. If the hosts are permanently lost, run "sudo quorate cluster recover status" on this host.'
-        : null
-    }
+    hint={getSignInHint(failure)}
   />
 );
 

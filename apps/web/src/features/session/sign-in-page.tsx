@@ -7,6 +7,7 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 import { createLazyComponent } from '../../lib/lazy-component';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { useSession } from '../../lib/session/session-context';
 import { useSubmit } from '../../lib/use-submit';
 import { Button } from '../../ui/button';
@@ -86,12 +87,12 @@ const OidcCallback = ({ callbackUrl, onCancel }: OidcCallbackProps) => {
         ticket: takeTicket() || 'none',
       });
       // Allow only same-origin paths, to prevent an open redirect. The daemon performs the same check.
-      navigate(/^\/(?!\/)/.test(returnTo) ? returnTo : '/');
+      navigate(/^\/(?!\/)/.test(returnTo) ? returnTo : pageLink('/'));
       session.accept(response);
     });
   }, [callbackUrl, session, submit]);
   const cancel = (): void => {
-    navigate('/');
+    navigate(pageLink('/'));
     onCancel();
   };
   return (

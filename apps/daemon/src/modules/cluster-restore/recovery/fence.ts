@@ -7,6 +7,7 @@
  * whose cluster still had quorum when the newer generation started. It has "outlived" that generation and keeps
  * running.
  */
+
 import { join } from 'node:path';
 import {
   type Announcement,
@@ -19,6 +20,7 @@ import {
 } from '@quorate/core/cluster-restore/recovery/generation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { tryOrNull } from '@quorate/core/errors/attempt';
+import { shellCommand } from '@quorate/core/steps/advice';
 import { formatTime } from '@quorate/core/text/format';
 import type { ReplicaClient } from '@quorate/host/replica-client';
 import { readFileIfExists, removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
@@ -172,7 +174,7 @@ const assertNotRemoved = (deps: FenceDeps, received: readonly PeerResponse[]): v
   if (reporter === undefined || !deps.isMember || deps.quorumHistory.hasQuorum()) return;
   throw new AppError('MEMBER_REMOVED', {
     message: `replica ${deps.memberName} was removed from the cluster and its certificates were revoked (reported by ${reporter.url})`,
-    hint: `The replica automatically sends a rejoin request. To see the request, run "quorate cluster member rejoin" on another replica. To join manually, run "quorated join --invite qri_… --name ${deps.memberName} --force".`,
+    hint: `The replica automatically sends a rejoin request. To see the request, run ${shellCommand('cluster member rejoin')} on another replica. To join manually, run "quorated join --invite qri_… --name ${deps.memberName} --force".`,
     data: { permanent: true, url: reporter.url },
   });
 };
@@ -210,7 +212,7 @@ const fencedError = (deps: FenceDeps, fence: Fence, peerState: 'reachable' | 'un
   const since = peerState === 'unreachable' ? ` (last seen ${formatTime(fence.metAtMs)}, currently unreachable)` : '';
   return new AppError('GENERATION_FENCED', {
     message: `the cluster was recovered or restored while this replica had no quorum: this replica is at generation ${deps.generation}, but ${fence.url} ${peerState === 'unreachable' ? 'was' : 'is'} at generation ${fence.generation}${since}`,
-    hint: `Join this host again. Its current data is moved to the set-aside directory, not deleted. Run "quorate host add" on a replica of the cluster, then run "quorated join --invite qri_… --name ${deps.memberName} --force" on this host.`,
+    hint: `Join this host again. Its current data is moved to the set-aside directory, not deleted. Run ${shellCommand('host add')} on a replica of the cluster, then run "quorated join --invite qri_… --name ${deps.memberName} --force" on this host.`,
     data: { generation: deps.generation, newerGeneration: fence.generation, url: fence.url },
   });
 };

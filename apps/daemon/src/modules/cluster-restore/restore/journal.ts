@@ -8,6 +8,7 @@ import {
   type RestoreRequester,
 } from '@quorate/core/cluster-restore/restore/operation';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
@@ -132,7 +133,7 @@ const readRecord = async (file: string): Promise<RestoreRecord | null> => {
   } catch (cause) {
     throw new AppError('DATA_DIR_CORRUPT', {
       message: `cannot parse the restore record ${file}`,
-      hint: 'This file records whether the replica uses the restored data or the previous data. Restore the file from a backup, or delete it if "quorate cluster restore status" on the other replicas shows no restore in progress.',
+      hint: advice`This file records whether the replica uses the restored data or the previous data. Restore the file from a backup, or delete it if ${step('show-cluster-restore')} on the other replicas shows no restore in progress.`,
       cause,
       data: { file },
     });

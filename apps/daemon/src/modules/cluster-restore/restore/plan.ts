@@ -123,7 +123,7 @@ const estimateWorkBytes = ({ sizeBytes, encoding }: Pick<StoredSnapshot, 'sizeBy
 
 const CONSEQUENCES = [
   'The key-value store, file names, queues and jobs return to the backup. VMs, images, hosts and settings keep their newer state. So do projects, pools, network rules, schedules and alert channels, unless you roll them back in the review.',
-  'Each control plane host keeps the current data until the next restore, so you can revert with "quorate cluster restore undo". Events and the audit log are preserved.',
+  'Each control plane host keeps the current data until the next restore, so you can undo this one. Events and the audit log are preserved.',
   'All users are signed out and must sign in with their current passwords and two-factor settings. Users, roles, tokens and keys that were added after the backup are removed. Those that were deleted or revoked after the backup stay revoked.',
   'The cluster is on hold until every host has reported. If something needs a decision, the hold lasts until an administrator accepts the review. Running VMs are not affected.',
   'Webhooks and commands that were unfinished when the backup was created are canceled, unless you choose to run them again. Other running jobs count as lost attempts. Host joins and removals that were in progress are discarded.',
@@ -195,8 +195,7 @@ const checkFile = ({
   ];
 };
 
-const USE_ANOTHER_BACKUP_FIX =
-  'Use another copy of this backup, or a different backup. "quorate cluster backup list" shows which backups are verified.';
+const USE_ANOTHER_BACKUP_FIX = 'Use another copy of this backup, or a different backup that is verified.';
 
 const checkStorageVersion = (storageVersion: string | null, { versions }: RestoreReadiness): Check[] =>
   isStorageVersionTooNew(storageVersion, versions.etcd)
@@ -222,14 +221,11 @@ const checkCa = (local: RestoreReadiness, { manifest, verification }: Evidence):
       'ca',
       failed(
         'the snapshot contains no cluster CA, so it is not from a Quorate cluster',
-        'Inspect the snapshot with "quorate cluster backup browse", or restore it to a standalone etcd with "etcdutl snapshot restore".',
+        'Browse the backup, or restore it to a standalone etcd with "etcdutl snapshot restore".',
       ),
     );
   if (fingerprint === null)
-    return clusterCheck(
-      'ca',
-      failed('the CA of the backup is unknown', 'Verify the backup first with "quorate cluster backup verify".'),
-    );
+    return clusterCheck('ca', failed('the CA of the backup is unknown', 'Verify the backup first.'));
   if (fingerprint === local.caFingerprint) return clusterCheck('ca', passed("the backup contains this cluster's CA"));
   if (local.formerCas.includes(fingerprint))
     return clusterCheck(

@@ -126,7 +126,7 @@ export const createPreviews = (deps: PreviewDeps) => {
       } catch (error) {
         signal.throwIfAborted();
         const detail = `the changes cannot be listed before the restore: ${toAppError(error).message}`;
-        const fix = 'Review them after the restore with "quorate cluster restore status --changes".';
+        const fix = 'The review after the restore lists them.';
         return {
           ...plan,
           checks: [...plan.checks, { id: 'changes', verdict: 'warn', detail, fix }],

@@ -75,10 +75,7 @@ export const checkReplicaReadiness = (
       : [replica.problem, `Install etcdutl ${coordinator.versions.etcd} in the same directory as etcd on ${name}.`],
     replica.inProgress === null
       ? null
-      : [
-          `the host has not finished restore ${replica.inProgress}`,
-          'Wait for that restore to finish (see "quorate cluster restore status"), or abort it with "quorate cluster restore undo --abort".',
-        ],
+      : [`the host has not finished restore ${replica.inProgress}`, 'Wait for that restore to finish, or abort it.'],
   ];
   const problems = results.filter((problem) => problem !== null);
   if (problems.length > 0)

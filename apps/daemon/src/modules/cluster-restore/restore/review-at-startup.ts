@@ -27,8 +27,7 @@ export const reviewRestoreAtStartup = async (
   const { id } = operation;
   await waitForLeader(etcd, async () => isCompleteReview(await etcd.get(keys.reviewState, { signal }), id), signal);
   const review = await reviewDataSwitch(context, await toDataSwitch(operation, context.paths.etcdDataDir), signal);
-  if (review.state === 'pending')
-    await journal.note(id, 'the review is waiting for an administrator: run "quorate cluster restore accept"');
+  if (review.state === 'pending') await journal.note(id, 'the review is waiting for an administrator to accept it');
   await journal.markRecorded(id, { awaitsReview: false });
   const deps = { ...createPeerCalls(context.client), selfName: context.self().name, clock: systemClock };
   await waitForVoterReviews(deps, operation, signal);

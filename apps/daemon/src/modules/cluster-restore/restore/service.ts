@@ -303,7 +303,7 @@ const findRestoreBlocker = async (
     .catch(
       (error: unknown) => void context.logger.debug({ chain: errorChain(error) }, 'failed to read the operations'),
     );
-  if (conflict) return `${conflict.message}; see "quorate task list"`;
+  if (conflict) return conflict.message;
   return findEtcdutl(binary, context.searchPath).then(
     () => null,
     () => 'etcdutl was not found next to the etcd binary or on PATH',

@@ -5,6 +5,7 @@
 
 import type { RestoreOperation, RestorePhase, RestoreRecord } from '@quorate/core/cluster-restore/restore/operation';
 import { AppError, errorChain, isAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { RESTORE_CONTENDER } from '@quorate/core/tasks/exclusion';
 import type { Obstacle } from '../../../platform/operations/start';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
@@ -191,7 +192,7 @@ const isKeyExpired = ({ clock }: RestoreContext, { startedAtMs }: { readonly sta
 const reusedKeyError = (id: string): AppError =>
   new AppError('IDEMPOTENCY_MISMATCH', {
     message: `nothing was restored, because this idempotency key belongs to the earlier restore ${id}`,
-    hint: 'Check "quorate cluster restore status". To start another restore, send the request with a new Idempotency-Key.',
+    hint: advice`Check ${step('show-cluster-restore')}. To start another restore, send the request with a new Idempotency-Key.`,
   });
 
 /**
@@ -238,7 +239,7 @@ const registerRequest = (context: RestoreContext, outcomeRecord: OutcomeRecord):
     if (isPendingOutcome(current.outcome) && !(await isObsoleteCommit(context, current)))
       throw new AppError('RESTORE_REFUSED', {
         message: `another restore is in progress: ${current.snapshot || 'undo of a previous restore'}, requested by ${current.by} on ${current.coordinator}`,
-        hint: 'Check its progress with "quorate cluster restore status" or on the Backups page.',
+        hint: advice`Check its progress with ${step('show-cluster-restore')}.`,
         data: { inProgress: current.id },
       });
     supersedes = current.id;

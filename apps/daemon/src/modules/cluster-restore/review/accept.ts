@@ -4,6 +4,7 @@ import type { AcceptRestoreInput } from '@quorate/core/api/restore';
 import { describeChangeCounts } from '@quorate/core/cluster-restore/restore/review-text';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { advice, step } from '@quorate/core/steps/advice';
 import { tryParseJson } from '@quorate/core/text/json';
 import * as z from 'zod';
 import { requireConsent } from '../../../platform/consent/consent';
@@ -43,7 +44,7 @@ export const acceptReview = async (
   if (stored?.value.id !== id)
     throw new AppError('NOT_FOUND', {
       message: `${id} is not the latest restore of this cluster, so its review cannot be accepted`,
-      hint: 'Run "quorate cluster restore status" to show the latest restore and its review.',
+      hint: advice`Run ${step('show-cluster-restore')} to show the latest restore and its review.`,
     });
   const { value: review } = stored;
   if (review.isProvisional)
@@ -66,7 +67,7 @@ export const acceptReview = async (
   if (unknown !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `${unknown} cannot be rolled back, because no change with this ID needs a decision`,
-      hint: 'Run "quorate cluster restore status --changes", and use the full ID of a change that is marked [DECIDE].',
+      hint: advice`Run ${step('review-cluster-restore')}, and use the full ID of a change that is marked [DECIDE].`,
     });
   const writes = offers.filter(({ key }) => chosen.has(getRollBackId(key)));
   await requireProjects(context, writes, signal);
