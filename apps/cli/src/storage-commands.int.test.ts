@@ -97,6 +97,17 @@ describe('changes of replicated storage', () => {
     expect((await quorate(`storage ${line}`)).err).toContain(message);
   });
 
+  it('do not ask for a confirmation that the server would reject', async () => {
+    const { err } = await quorate('storage remove-host host-2', { answer: 'no' });
+    expect(err).toContain('host host-2 cannot be removed, because working disks would remain on 2 hosts');
+    const requests = await recordErasures('storage.addDisks');
+    const replaced = await quorate('storage replace-disk host-1:disk-1 --disk host-0:disk-2', {
+      answer: 'erase 1 disk',
+    });
+    expect(replaced.err).toContain('cannot be replaced with these disks');
+    expect(requests).toEqual([]);
+  });
+
   it('wait for a removal, also while Ceph does not respond or a replica has an older state', async () => {
     const before = await getCluster().api.storage.status.query();
     const responses = [before, { ...before, hosts: [] }, { ...before, isStale: true }];

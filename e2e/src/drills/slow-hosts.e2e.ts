@@ -151,8 +151,7 @@ describe('three replicas with a tenth of a CPU each', () => {
       description: 'the dead replica to be unreachable',
     });
     await waitFor(
-      async () =>
-        (await status(survivor)).quorum.summary === 'cannot write: this replica cannot reach the other voters',
+      async () => (await status(survivor)).quorum.summary === 'cannot write: this host cannot reach the other voters',
       {
         ...WAIT,
         description: 'the loss of quorum to be reported',

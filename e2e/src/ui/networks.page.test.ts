@@ -99,6 +99,38 @@ test.describe('networking in the dashboard', () => {
     await expect(page.getByRole('dialog')).toContainText(/on port 80 is denied.*Security groups: db/);
   });
 
+  test('asks before it creates a network that overlaps with another', async ({ page, replica }) => {
+    await resetAndGoTo(page, '/networks?new=1');
+    await field(page, 'Name').fill('copy');
+    await page.getByLabel('Subnet (CIDR)').fill('10.92.5.0/24');
+    await press(page, 'Create');
+    await expect(page.getByRole('alertdialog')).toContainText('overlaps with 10.92.0.0/16 of network default');
+    expect((await replica.api.networks.list.query()).items).toHaveLength(1);
+    await expectAccessibleAndResponsive(page, 'network-overlap');
+    await submit(page, 'Create anyway');
+    await expect(field(page, 'Actions for copy')).toBeVisible();
+  });
+
+  test('names the VMs that cannot be backends, and what prevents a deletion', async ({ page, replica }) => {
+    await resetAndGoTo(page, '/networks?tab=load-balancers&new=1');
+    await field(page, 'Name').fill('front');
+    await page.getByLabel('Backend selector').fill('app=web');
+    await expect(page.getByRole('dialog')).toContainText('Backends: web1.');
+    await field(page, 'Network').selectOption('copy');
+    await expect(page.getByRole('dialog')).toContainText('Backends: none yet. Left out: web1 (not in network copy).');
+    await expectAccessibleAndResponsive(page, 'backends-preview');
+    await submit(page, 'Create');
+
+    await resetAndGoTo(page, '/networks');
+    await selectAction(page, 'copy', 'Delete…');
+    await expect(page.getByRole('alertdialog')).toContainText('is in use by these load balancers: front');
+    await expect(page.getByRole('button', { name: 'Delete network' })).toBeDisabled();
+    await expectAccessibleAndResponsive(page, 'network-in-use');
+    await press(page, 'Cancel');
+    await replica.api.loadBalancers.delete.mutate({ name: 'front' });
+    await remove(page, 'network', 'copy');
+  });
+
   test('applies a group to ticked VMs, and never to all VMs because its selector is empty', async ({
     page,
     replica,
@@ -226,7 +258,10 @@ test.describe('networking in the dashboard', () => {
     await expectAccessibleAndResponsive(page, 'security-group-list');
     await page.getByRole('searchbox').fill('team=ops');
     await expect(page.getByRole('rowheader')).toHaveText([/^dns/]);
-    await remove(page, 'security group', 'dns');
+    await selectAction(page, 'dns', 'Delete…');
+    await press(page, 'Delete security group');
+    await expect(page.getByRole('list', { name: 'Consequences' })).toContainText('VM web1 loses the rules');
+    await press(page, 'Apply anyway');
     await expectText(page, 'No results for');
   });
 

@@ -4,7 +4,7 @@ import { expect, type Page } from '@playwright/test';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Check } from '@quorate/core/plans/check';
 import type { StorageStatus } from '@quorate/core/storage/schemas';
-import { selectAction } from '../pages/action-menu';
+import { openAction, selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
 import { createSignInPage } from '../pages/sign-in-page';
@@ -102,7 +102,7 @@ test.describe('replicated storage', () => {
     await expect.poll(() => inputs).toMatchObject([{ id: task.id }]);
   });
 
-  test('removes a host only by its name and if the data is safe, and keeps a disk', async ({ page, replica }) => {
+  test('says why a host cannot be removed, and keeps a disk', async ({ page, replica }) => {
     await replica.patch('storage.status', async (real) => {
       const status = await real();
       const hosts = status.hosts.map((host) => ({
@@ -112,17 +112,26 @@ test.describe('replicated storage', () => {
       return { ...status, hosts };
     });
     await page.goto(`${replica.url}/storage`);
+    await expect(await openAction(page, 'host host-2', 'Remove…')).toHaveAccessibleDescription(/require three hosts/);
+    await page.keyboard.press('Escape');
+
+    await expect(getDiskRow(page, 1)).toContainText('Being removed');
+    await selectAction(page, 'OSD 1', 'Keep…');
+    expect(await submit(page, 'Keep disk')).toContain('"osd":1');
+  });
+
+  test('removes a host only by its name, and checks the data again', async ({ page, replica }) => {
+    await replica.patch('storage.status', async (real) => {
+      const status = await real();
+      return { ...status, hosts: status.hosts.map(({ removalRisk: _, ...host }) => host) };
+    });
+    await page.goto(`${replica.url}/storage`);
     await selectAction(page, 'host host-2', 'Remove…');
     await typeConfirmation(page, 'host-1');
     await expect(getButton(page, 'Remove host')).toBeDisabled();
     await typeConfirmation(page, 'host-2');
     await getButton(page, 'Remove host').click();
     await expect(getDialog(page)).toContainText(/host-2 cannot be removed, .*three copies require three hosts/);
-    await getButton(page, 'Cancel').click();
-
-    await expect(getDiskRow(page, 1)).toContainText('Being removed');
-    await selectAction(page, 'OSD 1', 'Keep…');
-    expect(await submit(page, 'Keep disk')).toContain('"osd":1');
   });
 
   test('acknowledges the notice about a release of Ceph', { tag: '@extended' }, async ({ page, replica }) => {

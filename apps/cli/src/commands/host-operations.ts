@@ -1,10 +1,10 @@
 // Implements the commands of `quorate host` that change one host at a time: maintenance, reboot, update and upgrade.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { findPlanRejection, getRequiredConsent } from '@quorate/core/api/host-operation-plan';
 import {
   CheckHostUpdatesOutputSchema,
   type HostOperationKind,
-  type HostOperationPlan,
   HostOperationPlanSchema,
   nameHostOperation,
   PlanHostOperationInputSchema,
@@ -17,7 +17,6 @@ import {
 } from '@quorate/core/api/hosts';
 import { AppError } from '@quorate/core/errors/app-error';
 import { describePackageState, describeUpdates, type PackageUpdate } from '@quorate/core/hosts/updates';
-import { listDowntime } from '@quorate/core/vms/downtime';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
 import type { Session } from '../session';
@@ -41,11 +40,6 @@ const ALLOW_DOWNTIME = [
 const readPlan = async (session: Session, input: { kind: HostOperationKind; name?: string | undefined }) =>
   (await session.connect()).request(HostOperationPlanSchema, (api, call) => api.hostOperations.plan.query(input, call));
 
-const toConsent = ({ hosts }: HostOperationPlan) => ({
-  confirmed: listDowntime(hosts.flatMap(({ vms }) => vms)),
-  allowQuorumLoss: hosts.some(({ losesQuorum }) => losesQuorum),
-});
-
 const start =
   (kind: HostOperationKind) =>
   async (session: Session, options: Options, [name]: readonly string[]) => {
@@ -56,10 +50,9 @@ const start =
     const text = formatHostPlan(plan, session.terminal);
     if (options.dryRun) return printResult(session, plan, () => text);
     // The server rejects a plan that is not possible, and names the reason.
-    const isPossible = plan.hosts.some((host) => !host.skipReason) && plan.hosts.every((host) => !host.blockers.length);
-    const asks = isPossible && !options.yes && !options.allowDowntime;
+    const asks = findPlanRejection(plan) === null && !options.yes && !options.allowDowntime;
     if (asks || !session.isJson) session.terminal[session.isJson ? 'err' : 'out'](text);
-    const consent = toConsent(plan);
+    const consent = getRequiredConsent(plan);
     const hasDowntime = consent.confirmed.length > 0 || consent.allowQuorumLoss;
     if (asks)
       await confirm(session, {

@@ -30,7 +30,7 @@ type Options = TaskOptions &
   Partial<Record<'pool' | 'network', string>> & { readonly disk?: readonly string[] };
 type NamedDisk = { readonly host: string; readonly id: string; readonly fingerprint?: string | undefined };
 /** `minHosts` is the number of hosts that must have a candidate. `note` follows the plan. */
-type Selection = Options & { readonly minHosts?: number; readonly note?: string };
+type Selection = Options & { readonly minHosts?: number; readonly note?: string; readonly replaces?: number };
 
 const NEXT_STEPS = [
   'Replicated storage is ready, and new VMs use it by default.',
@@ -61,8 +61,8 @@ const parseDisk = (value: string): NamedDisk => {
   });
 };
 
-const readPlan = async (session: Session, { disks, network }: PlanStorageInput): Promise<StoragePlan> => {
-  const request = { disks: disks.map(({ host, id }) => ({ host, id })), network };
+const readPlan = async (session: Session, { disks, network, replaces }: PlanStorageInput): Promise<StoragePlan> => {
+  const request = { disks: disks.map(({ host, id }) => ({ host, id })), network, replaces };
   const input = validateInput(PlanStorageInputSchema, request, 'storage');
   return (await session.connect()).request(StoragePlanSchema, (api, call) => api.storage.plan.query(input, call));
 };
@@ -136,10 +136,10 @@ const withFingerprints = (named: readonly NamedDisk[], plan: StoragePlan, { yes 
 
 /** Shows the plan, and returns the request once the user has confirmed it. Returns null for a dry run. */
 const confirmDisks = async (session: Session, selection: Selection) => {
-  const { disk, dryRun, yes, network, note = '' } = selection;
+  const { disk, dryRun, yes, network, replaces, note = '' } = selection;
   const named = disk?.map(parseDisk) ?? (await chooseDisks(session, selection));
   if (named === null) return null;
-  const plan = await readPlan(session, { disks: [...named], network });
+  const plan = await readPlan(session, { disks: [...named], network, replaces });
   const text = formatStoragePlan(plan, session.terminal) + formatLines(note === '' ? [] : ['', note]);
   if (dryRun) printResult(session, plan, () => text);
   else show(session, disk === undefined ? `\n${text}` : text, selection);
@@ -223,7 +223,7 @@ const addDisks = async (session: Session, options: Options, [old]: readonly stri
   const status = await readEnabledStatus(session);
   const replaced = old === undefined ? undefined : findDisk(status, old);
   const note = replaced && `Disk ${nameDisk(replaced)} is removed once the other disks have its data.`;
-  const request = await confirmDisks(session, { ...options, ...(note && { note }) });
+  const request = await confirmDisks(session, { ...options, ...(note && { note, replaces: replaced.osd }) });
   if (request === null) return;
   const input = validateInput(AddStorageDisksInputSchema, { ...request, replaces: replaced?.osd }, 'storage');
   const task = await requestTask(session, (api, call) => api.storage.addDisks.mutate(input, call));

@@ -8,6 +8,7 @@ import {
 } from '@quorate/core/api/storage';
 import { AppError } from '@quorate/core/errors/app-error';
 import { ROTATE_KEYS_KIND } from '@quorate/core/storage/key-types';
+import { requireNoRisk } from '@quorate/core/storage/removal';
 import { type StorageStatus, StorageStatusSchema } from '@quorate/core/storage/schemas';
 import type { Api, CallOptions } from '../client';
 import type { Session } from '../session';
@@ -37,6 +38,8 @@ type Removal = RemoveOptions & {
   /** The text that the user types to confirm. */
   readonly name: string;
   readonly disks: readonly HostedDisk[];
+  /** Why the server would reject the removal. */
+  readonly risk: string | undefined;
   readonly request: (api: Api, options: CallOptions) => Promise<unknown>;
 };
 
@@ -54,8 +57,9 @@ const statusCommand = defineQueryCommand('status')({
   format: (status, { terminal }) => formatStorageStatus(status, terminal),
 });
 
-const remove = async (session: Session, { noun, name, disks, request, yes, wait }: Removal): Promise<void> => {
+const remove = async (session: Session, { noun, name, disks, risk, request, yes, wait }: Removal): Promise<void> => {
   if (!yes) {
+    if (session.terminal.isInteractive) requireNoRisk(`${noun} ${name}`, risk);
     const lines = disks.map((disk) => `  ${nameDisk(disk)}: ${disk.state}`);
     if (!session.isJson || session.terminal.isInteractive)
       session.terminal.err(
@@ -94,6 +98,7 @@ const removeDiskCommand: CommandFactory = (run) =>
           noun: 'disk',
           name: disk.id,
           disks: [disk],
+          risk: disk.removalRisk,
           request: (api, call) => api.storage.removeDisk.mutate({ osd: disk.osd }, call),
         });
       }),
@@ -126,7 +131,8 @@ const removeHostCommand: CommandFactory = (run) =>
         const input = validateInput(StorageHostInputSchema, { name }, 'storage remove-host');
         const status = await readStatus(session);
         requireCephResponse(status);
-        if (!status.hosts.some((host) => host.name === name))
+        const found = status.hosts.find((host) => host.name === name);
+        if (found === undefined)
           throw new AppError('NOT_FOUND', {
             message: `host ${name} is not part of replicated storage`,
             hint: 'Run "quorate storage status" to list the hosts.',
@@ -136,6 +142,7 @@ const removeHostCommand: CommandFactory = (run) =>
           noun: 'host',
           name,
           disks: listDisks(status).filter(({ host }) => host === name),
+          risk: found.removalRisk,
           request: (api, call) => api.storage.removeHost.mutate(input, call),
         });
       }),

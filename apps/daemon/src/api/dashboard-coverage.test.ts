@@ -50,7 +50,7 @@ const COMPUTED_KEYS: Readonly<Record<string, readonly string[]>> = {
   ],
   'features/jobs/job-action-dialog.tsx': ['remove'],
   'features/jobs/queue-dialogs.tsx': ['pause', 'resume'],
-  'features/networks/network-components.tsx': ['networks', 'securityGroups', 'loadBalancers'],
+  'components/delete-resource-dialog.tsx': ['devices', 'projects', 'networks', 'securityGroups', 'loadBalancers'],
   'features/schedules/schedule-action-dialog.tsx': ['pause', 'resume', 'remove', 'run'],
   'features/vms/vm-actions.tsx': ['pause', 'resume'],
   'features/vms/vm-disk-dialogs.tsx': ['attachDisk', 'detachDisk'],

@@ -120,6 +120,14 @@ describe.skipIf(installedQemu === null)('host operations', { timeout: 120_000 },
       });
   });
 
+  it('lists a stopped VM in the plan of a maintenance, as one that stays', async () => {
+    const spec = { image: 'tiny', memory: '16MiB', node: 'n1', nics: [], powerState: 'stopped' };
+    await expectJobSucceeds('vms.create', toCreateInput('idle', spec));
+    const { hosts } = await query(HostOperationPlanSchema, 'hostOperations.plan', { kind: 'maintenance', name: 'n1' });
+    expect(hosts[0]?.vms).toMatchObject([{ name: 'web' }, { name: 'idle', method: 'stay', to: null }]);
+    await expectJobSucceeds('vms.delete', { name: 'idle', confirm: 'idle' });
+  });
+
   it('moves the VMs away for a maintenance, locks out other hosts, and restores the previous state', async () => {
     await mutate('nodes.cordon', { name: 'n1' });
     await mutate('hostOperations.start', { kind: 'maintenance', name: 'n1' });

@@ -33,13 +33,23 @@ describe('networks', () => {
   });
 
   it('may overlap with another overlay network', async () => {
-    await create('copy', { type: 'overlay', cidr: '10.92.0.0/16' });
+    const plan = (cidr: string) => replica.call('query', 'networks.planCreate', toCreateInput('copy', { cidr }));
+    const warnings = [{ code: 'SUBNET_OVERLAP', message: expect.stringContaining('10.92.0.0/16 of network default') }];
+    expect(await plan('10.92.5.0/24')).toEqual({ warnings });
+    expect(await plan('10.91.5.0/24')).toEqual({ warnings: [] });
+    expect(await create('copy', { type: 'overlay', cidr: '10.92.0.0/16' })).toMatchObject({ warnings });
     expect(await replica.call('query', 'networks.topology', { name: 'copy' })).toMatchObject({
       network: { spec: { type: 'overlay' }, status: { domain: 'copy.internal' } },
       nodes: [],
     });
     expect(new Set((await list()).map(({ status }) => status.ipv6Cidr)).size).toBe(2);
     await remove('copy');
+  });
+
+  it('have conditions that are not older than the cluster', async () => {
+    const years = (await list()).flatMap(({ status }) => status.conditions.map(({ since }) => since.slice(0, 4)));
+    expect(years).toHaveLength(2);
+    expect(years).not.toContain('1970');
   });
 
   it('cannot have the name of the default network', () => expect(create('default')).rejects.toThrow('already exists'));
@@ -134,8 +144,12 @@ describe('networks', () => {
     expect(await replica.call('query', 'networks.get', { name: 'office' })).toMatchObject({
       status: { vms: [{ name: 'db', node: 'n7', ...nic }] },
     });
+    const check = (name: string) => replica.call('query', 'networks.checkDelete', { name });
+    await expect(check('office')).rejects.toThrow('is in use by these VMs: db');
     await expect(remove('office')).rejects.toThrow('is in use by these VMs: db');
     await runEtcdctl(replica, 'del', key);
+    await expect(check('default')).rejects.toThrow('is built in');
+    await check('office');
     await remove('office');
     await expect(remove('office')).rejects.toThrow('network office does not exist');
     await expect(remove('default')).rejects.toThrow('is built in');

@@ -247,11 +247,17 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
       'vms.wait',
       'securityGroups.explain',
     ];
+    const rejections: Record<string, string> = {
+      // The cluster has one node, so a migration has no target.
+      'vms.planMigration': 'NODE_UNSCHEDULABLE',
+      // The network exists, and has a load balancer.
+      'networks.planCreate': 'CONFLICT',
+      'networks.checkDelete': 'IN_USE',
+    };
     for (const route of answeringRoutes.filter(({ type }) => type !== 'mutation')) {
       const { procedure } = route;
       const token = route.projectRole === 'viewer' ? viewer : shop.token;
-      // The cluster has one node, so a migration has no target.
-      const code = procedure === 'vms.planMigration' ? 'NODE_UNSCHEDULABLE' : 'OK';
+      const code = rejections[procedure] ?? 'OK';
       const { text } = await check({ token, procedure, input: toInput(route), transport: 'REST' }, [code]);
       if (isResourceRoute(route) && !withoutNames.includes(procedure))
         expect.soft(text, procedure).toMatch(/mine[.@]shop/);

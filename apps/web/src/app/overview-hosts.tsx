@@ -160,7 +160,7 @@ const LoadMeter = ({ label, percent }: { readonly label: string; readonly percen
   percent === null ? (
     <span className="text-faint">–</span>
   ) : (
-    <div className="grid w-24 grid-cols-[2.25rem_1fr] items-center gap-1 tabular-nums">
+    <div className="grid w-26 grid-cols-[2.5rem_1fr] items-center gap-2 tabular-nums">
       {Math.round(percent)}%
       <ProgressBar label={label} percent={percent} tone={percent > BUSY_PERCENT ? 'warning' : 'accent'} />
     </div>

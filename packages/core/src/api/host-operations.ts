@@ -45,7 +45,7 @@ const PlannedHostSchema = z.object({
   blockers: z.array(z.string()).describe('Why the host cannot be taken out of service now, one sentence each.'),
   warnings: z.array(z.string()).describe('The risks that do not prevent the operation.'),
   losesQuorum: z.boolean().describe('True if the cluster has too few voters to keep its quorum without the host.'),
-  vms: z.array(PlannedMigrationSchema).describe('What happens to the running VMs. Stopped VMs stay on the host.'),
+  vms: z.array(PlannedMigrationSchema).describe('What happens to each VM. A stopped VM has the method `stay`.'),
   updates: HostUpdatesSchema.nullable(),
 });
 export type PlannedHost = z.infer<typeof PlannedHostSchema>;

@@ -46,6 +46,18 @@ export const loadBalancerKind = defineKind({
 });
 export type LoadBalancer = ResourceOf<typeof loadBalancerKind>;
 
+export const PlanBackendsInputSchema = z.strictObject({
+  network: LoadBalancerSpecSchema.shape.network.unwrap(),
+  selector: LoadBalancerSpecSchema.shape.selector,
+});
+export type PlanBackendsInput = z.output<typeof PlanBackendsInputSchema>;
+export const BackendsPlanSchema = z.object({
+  backends: z.array(z.string()).describe('The VMs that would receive connections.'),
+  skipped: z
+    .array(z.object({ vm: z.string(), reason: z.string() }))
+    .describe('The other VMs that match the selector, and why they would receive none.'),
+});
+
 /** Describes a health check, for example as "HTTPS GET /primary on port 8008 every 2 s". */
 export const describeHealthCheck = (check: LoadBalancer['spec']['healthCheck']): string => {
   const { httpPath, port, tls, intervalSeconds, closeConnections } = check;

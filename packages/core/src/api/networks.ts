@@ -1,10 +1,12 @@
 /** API schemas for VM networks, shared by the daemon, the CLI and the dashboard. */
+
 import * as z from 'zod';
 import { NetworkModeSchema, ProbeSchema } from '../networks/network-report';
 import { NetworkRulesSchema } from '../networks/network-rules';
 import { ForwardSchema } from '../vms/forward';
 import { MtuSchema, NetworkConfigSchema, VlanSchema } from '../vms/vm';
 import { defineKind, type ResourceOf } from './resources';
+import { WarningsSchema } from './warnings';
 
 const TypeSchema = NetworkConfigSchema.shape.type;
 const RangeSchema = z.strictObject({ first: z.ipv4(), last: z.ipv4() });
@@ -148,3 +150,6 @@ export const NetworkTopologySchema = z.object({
   ),
 });
 export type NetworkTopology = z.infer<typeof NetworkTopologySchema>;
+
+/** The warnings that the creation of a network would return. */
+export const NetworkCreationPlanSchema = z.object({ warnings: WarningsSchema.unwrap() });

@@ -29,9 +29,12 @@ const NetworkSchema = z
     'A separate network for Ceph, such as 10.1.0.0/24. Every node needs an address in it. It cannot be changed.',
   );
 
+const OsdSchema = z.number().int().min(0).describe('The number that Ceph has given to the disk.');
+
 export const PlanStorageInputSchema = z.strictObject({
   disks: listOf(HostDiskSchema).describe('The disks to add. With no disks, the plan only lists the candidates.'),
   network: NetworkSchema,
+  replaces: OsdSchema.optional().describe('The OSD that the disks would replace.'),
 });
 export type PlanStorageInput = z.infer<typeof PlanStorageInputSchema>;
 
@@ -55,8 +58,6 @@ const PoolNameSchema = ComputeNameSchema.default(DEFAULT_STORAGE_POOL).describe(
 
 export const EnableStorageInputSchema = NewDisksSchema.extend({ pool: PoolNameSchema, network: NetworkSchema });
 export type EnableStorageInput = z.output<typeof EnableStorageInputSchema>;
-
-const OsdSchema = z.number().int().min(0).describe('The number that Ceph has given to the disk.');
 
 export const AddStorageDisksInputSchema = NewDisksSchema.extend({
   replaces: OsdSchema.optional().describe('The OSD to remove after the new disks have been added.'),

@@ -41,7 +41,7 @@ describe('reportQuorum', () => {
   it.each([
     ['', 'cannot write: the list of voters is unknown'],
     ['L', 'cannot write: the list of voters is unknown'],
-    ['*V', 'one replica: no redundancy, does not survive a failure'],
+    ['*V', 'one voter: no redundancy, does not survive a failure'],
     ['v', 'cannot write: 1 of 1 voters are down'],
     ['*VV', 'does not survive another failure'],
     ['*VVV', 'survives 1 more failure'],
@@ -50,7 +50,7 @@ describe('reportQuorum', () => {
     ['*VVVV', 'survives 1 more failure'],
     ['*VVVVV', 'survives 2 more failures'],
     ['*VVVVv', 'survives 1 more failure'],
-    ['*VL', 'one replica: no redundancy, does not survive a failure'],
+    ['*VL', 'one voter: no redundancy, does not survive a failure'],
   ])('summarizes %j as: %s', (layout, summary) => {
     expect(reportQuorum(cluster(layout)).summary).toBe(summary);
   });

@@ -82,10 +82,10 @@ export const reportLiveQuorum = (
   if (!etcd.hasLeader && etcd.isLeaderOverdue && counted.hasQuorum)
     return { ...counted, hasQuorum: false, toleranceNow: 0, summary: outageSummary('etcd has no leader') };
   if (voters === 1 && !counted.hasQuorum && members.some(({ isSelf, role }) => isSelf && role === 'voter'))
-    return { ...counted, summary: outageSummary('the etcd process of this replica is not responding') };
+    return { ...counted, summary: outageSummary('the etcd process of this host is not responding') };
   const others = members.filter(({ role, isSelf }) => role === 'voter' && !isSelf);
   if (others.length >= needed && !others.some((member) => isUp(member) || peerErrors.has(member.id)))
-    return { ...counted, isIsolated: true, summary: outageSummary('this replica cannot reach the other voters') };
+    return { ...counted, isIsolated: true, summary: outageSummary('this host cannot reach the other voters') };
   return counted;
 };
 
@@ -94,7 +94,7 @@ export const describeQuorum = (report: Omit<QuorumReport, 'summary'>): string =>
   if (report.voters === 0) return outageSummary('the list of voters is unknown');
   if (!report.hasQuorum)
     return outageSummary(`${report.voters - report.reachable} of ${report.voters} voters are down`);
-  if (report.voters === 1) return 'one replica: no redundancy, does not survive a failure';
+  if (report.voters === 1) return 'one voter: no redundancy, does not survive a failure';
   if (report.toleranceNow === 0) return 'does not survive another failure';
   return `survives ${report.toleranceNow} more failure${report.toleranceNow === 1 ? '' : 's'}`;
 };

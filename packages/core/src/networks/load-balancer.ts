@@ -86,20 +86,34 @@ export const listBackends = (balancer: BalancerResource, vms: readonly BackendVm
 export const listIsolatedBackends = (balancer: BalancerResource, vms: readonly BackendVm[]) =>
   listSelected(balancer, vms, true);
 
-const listSelected = (
-  { metadata, value: { spec } }: BalancerResource,
-  vms: readonly BackendVm[],
-  isolated: boolean,
-) => {
-  const matches = compileSelector(spec.selector);
-  return vms
-    .filter((vm) => vm.metadata.project === metadata.project && matches(vm.metadata.labels))
-    .filter(({ value }) => (value.spec.isolated ?? false) === isolated)
-    .flatMap(({ name, value }) => {
-      const address = value.spec.nics.find(({ network }) => network.name === spec.network)?.address;
-      return address ? [{ vm: name, node: value.node, address, port: spec.targetPort ?? spec.port }] : [];
-    });
+/** Sorts the VMs that a selector matches into those that would be backends, and the others with the reason. */
+export const planBackends = (selection: Selection, vms: readonly BackendVm[]) => {
+  const matching = listMatching(selection, vms);
+  const backends = matching.filter(({ address, isIsolated }) => address && !isIsolated);
+  const skipped = matching
+    .filter((vm) => !backends.includes(vm))
+    .map(({ vm, address }) => ({ vm, reason: address ? 'isolated' : `not in network ${selection.network}` }));
+  return { backends: backends.map(({ vm }) => vm), skipped };
 };
+
+type Selection = Pick<LoadBalancerSpec, 'network' | 'selector'> & Pick<Metadata, 'project'>;
+
+const listMatching = ({ project, network, selector }: Selection, vms: readonly BackendVm[]) => {
+  const matches = compileSelector(selector);
+  return vms
+    .filter(({ metadata }) => metadata.project === project && matches(metadata.labels))
+    .map(({ name, value: { node, spec } }) => ({
+      vm: name,
+      node,
+      address: spec.nics.find((nic) => nic.network.name === network)?.address,
+      isIsolated: spec.isolated ?? false,
+    }));
+};
+
+const listSelected = ({ metadata, value: { spec } }: BalancerResource, vms: readonly BackendVm[], isolated: boolean) =>
+  listMatching({ ...spec, project: metadata.project }, vms).flatMap(({ vm, node, address, isIsolated }) =>
+    address && isIsolated === isolated ? [{ vm, node, address, port: spec.targetPort ?? spec.port }] : [],
+  );
 
 /**
  * Returns the VM that has the load balancer's address, which can happen only after a cluster restore. Nodes do not

@@ -1,5 +1,6 @@
 /** Decides whether disks may be removed from replicated storage. */
 
+import { AppError } from '../errors/app-error';
 import { formatBytes, pluralize } from '../text/format';
 import { computeCapacity, type HostDisk, sumByHost } from './capacity';
 import { type CephState, COPIES } from './ceph';
@@ -43,4 +44,9 @@ export const findHostRemovalRisk = (state: CephState, name: string): string | nu
   );
   const hasWorkingMonitor = monitors.some((monitor) => monitor.name === name && monitor.isInQuorum);
   return hasWorkingMonitor && hosts.size < COPIES ? 'no other host with a disk can run its monitor' : null;
+};
+
+/** Throws `STORAGE_AT_RISK` unless `risk` is absent. */
+export const requireNoRisk = (subject: string, risk: string | null | undefined): void => {
+  if (risk) throw new AppError('STORAGE_AT_RISK', { message: `${subject} cannot be removed, because ${risk}` });
 };

@@ -8,6 +8,8 @@ export const CephReleaseSchema = z.object({
 });
 export type CephRelease = z.infer<typeof CephReleaseSchema>;
 
+const RemovalRiskSchema = z.string().optional().describe('Why a removal would be rejected now, as a clause.');
+
 const StorageDiskSchema = z.object({
   osd: z.number().int().describe('The number that Ceph has given to the disk.'),
   id: z.string().describe('The ID of the disk on its host, which is usually its serial number.'),
@@ -23,6 +25,7 @@ const StorageDiskSchema = z.object({
     .describe(
       'The mean time that a write took in the last seconds. It is 0 for an idle disk, and null if it is unknown.',
     ),
+  removalRisk: RemovalRiskSchema,
 });
 export type StorageDisk = z.infer<typeof StorageDiskSchema>;
 
@@ -52,6 +55,7 @@ export const StorageStatusSchema = z.object({
     z.object({ severity: z.enum(['info', 'warning', 'critical']), message: z.string(), remedy: z.string() }),
   ),
   needsKeyRotation: z.boolean().optional().describe('True if the task `storage.rotate-keys` should be started.'),
+  isFull: z.boolean().optional().describe('True if Ceph has stopped writes, because the pool is full.'),
   capacity: StorageCapacitySchema.extend({
     usedBytes: z.number().nullable(),
     isReserveReleased: z.boolean(),
@@ -66,6 +70,7 @@ export const StorageStatusSchema = z.object({
       isOnline: z.boolean(),
       monitor: z.enum(['up', 'down']).nullable(),
       disks: z.array(StorageDiskSchema),
+      removalRisk: RemovalRiskSchema,
     }),
   ),
   release: CephReleaseSchema.nullable(),

@@ -37,6 +37,16 @@ it('judges the fix of cephx by the types of the keys, and not by the version', (
   expect(summarize(exampleCephState({ checks: clientChecks }))).toEqual(['healthy', 'KEYS_INSECURE info']);
 });
 
+it('says which disks and hosts cannot be removed', () => {
+  const describeFirst = (hosts: string[]) => describeCeph(toView(exampleCephState({ hosts }))).hosts[0];
+  const removalRisk = expect.stringContaining('three copies require three hosts');
+  expect(describeFirst(HOSTS)).toMatchObject({ removalRisk, disks: [{ removalRisk }] });
+  expect(describeFirst([...HOSTS, 'n4'])).toMatchObject({
+    removalRisk: undefined,
+    disks: [{ removalRisk: undefined }],
+  });
+});
+
 it('clears every check of a healthy cluster, although Debian cannot load the manager modules', () => {
   const view = toView(exampleCephState({ checks: [check('MGR_MODULE_DEPENDENCY'), check('MGR_MODULE_ERROR', true)] }));
   expect(findStorageProblems(view)).toEqual(NO_STORAGE_PROBLEMS);

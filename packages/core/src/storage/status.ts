@@ -10,6 +10,7 @@ import { type CephState, COPIES, DEFAULT_RATIOS, MONITOR_COUNT, type Osd } from 
 import { findInsecureKeys, KEY_TYPE_CHECKS } from './key-types';
 import { listRunningHosts } from './reconcile';
 import { describeRelease } from './release';
+import { findHostRemovalRisk, findRemovalRisk } from './removal';
 import type { StorageDisk, StorageStatus } from './schemas';
 
 export type CephView = {
@@ -76,7 +77,10 @@ export const describeProblems = (facts: ReplicatedStorageFacts): StorageStatus['
 /** Describes a Ceph cluster that exists. The health is never `healthy` unless Ceph has current data to show it. */
 export const describeCeph = (
   reported: CephView,
-): Pick<StorageStatus, 'health' | 'problems' | 'capacity' | 'recovery' | 'hosts' | 'release' | 'needsKeyRotation'> => {
+): Pick<
+  StorageStatus,
+  'health' | 'problems' | 'capacity' | 'recovery' | 'hosts' | 'release' | 'needsKeyRotation' | 'isFull'
+> => {
   const view = withUnreportedFailures(reported);
   const { state } = view;
   const facts = findStorageProblems(view);
@@ -86,9 +90,10 @@ export const describeCeph = (
     problems: problems.toSorted((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical')),
     capacity: state && describeCapacity(state),
     recovery: state && describeRecovery(state),
-    hosts: describeHosts(view),
+    hosts: describeHosts(view).map((host) => withRemovalRisks(host, reported.state)),
     release: findRelease(view),
     needsKeyRotation: facts.STORAGE_KEYS_INSECURE.some(({ owners }) => owners === 'daemons'),
+    isFull: facts.STORAGE_FULL.length > 0,
   };
 };
 
@@ -286,6 +291,16 @@ const describeDisk = (osd: Osd): StorageDisk => {
     usedBytes,
     latencyMs,
   };
+};
+
+/** `state` is what Ceph has reported, because the request for a removal is checked against that. */
+const withRemovalRisks = (host: StorageStatus['hosts'][number], state: CephState | null) => {
+  if (state === null) return host;
+  const disks = host.disks.map((disk) => {
+    const uuids = state.osds.flatMap(({ id, uuid }) => (id === disk.osd ? uuid : []));
+    return { ...disk, removalRisk: findRemovalRisk(state, { uuids }) ?? undefined };
+  });
+  return { ...host, disks, removalRisk: findHostRemovalRisk(state, host.name) ?? undefined };
 };
 
 const describeHosts = (view: CephView): StorageStatus['hosts'] => {

@@ -293,6 +293,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
   'site.restore': '{"lostNodes":["node-1"],"confirm":"restore-site"}',
   'sshKeys.create': `{"name":"laptop","publicKey":"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}"}`,
   'uploadedCertificate.set': '{"files":["MIIEAAIBAzCC"],"password":"…"}',
+  'networks.planCreate': '{"metadata":{"name":"backend"},"spec":{"cidr":"10.92.5.0/24"}}',
   'acme.set': '{"domains":["quorate.example.net"],"acceptTerms":true}',
   'browse.reveal': '{"path":"schedules/nightly"}',
   'recordRestore.plan': '{"prefix":"schedules/"}',
@@ -307,6 +308,7 @@ const EXAMPLE_BODIES: Readonly<Record<string, string>> = {
 const EXAMPLE_QUERIES: Readonly<Record<string, string>> = {
   [`unmanaged-vms/${VM_ID}`]: `confirm=${VM_ID}`,
   'v1/network-explain': 'from=web1&to=db1&port=5432',
+  'v1/load-balancer-backends': 'network=default&selector=app%3Dweb',
   'disk-pools/fast': `uuid=${VM_ID}`,
   'host-operation/plan': 'kind=reboot&name=n1',
   'power/plan': 'action=cycle',

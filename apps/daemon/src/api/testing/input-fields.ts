@@ -29,6 +29,7 @@ const NEUTRAL_FIELDS = [
   ...['memory', 'diskSize', 'size', 'bytesPerSecond'],
   // The fields of a response that a client can send back. They are ignored, or compared with the resource in `name`.
   ...['create.status', 'create.warnings', 'update.status', 'update.warnings', 'update.metadata.name'],
+  ...['planCreate.status', 'planCreate.warnings'],
   ...['update.metadata.project', 'metadata.id', 'metadata.fullName', 'metadata.generation', 'metadata.createdAt'],
   ...['metadata.createdBy', 'metadata.isBuiltIn'],
   // The cluster's resources. The project's limits decide which pools it may use.

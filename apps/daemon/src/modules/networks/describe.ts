@@ -49,12 +49,14 @@ type NetworkState = {
   readonly vms: VmInventory['vms'];
   readonly nodeBridges: readonly { readonly node: string; readonly bridges: readonly string[] | null }[];
   readonly getEnforcement: Awaited<ReturnType<Enforcement['prepareStatus']>>;
+  /** Returns when a project was created, and its default network with it. */
+  readonly getProjectCreation: (project: string) => string;
 };
 
 /** A bridge network has stored conditions. An overlay network is always ready, and has outbound rules. */
 export const describeNetwork = (
   { name, value, metadata }: Resource<NetworkRecord>,
-  { vms, nodeBridges, getEnforcement }: NetworkState,
+  { vms, nodeBridges, getEnforcement, getProjectCreation }: NetworkState,
 ): Description<typeof networkKind> => {
   const { bridge, createdAt } = value;
   const common = { ...getAddressing(value), vms: listAttachedVms(name, vms) };
@@ -65,8 +67,8 @@ export const describeNetwork = (
     return { status: { ...common, nodes } };
   }
   const reason = metadata.isBuiltIn ? 'BuiltIn' : 'OverlayNetwork';
-  const since = createdAt ?? new Date(0).toISOString();
+  const since = createdAt ?? getProjectCreation(value.project);
   const ready = { type: 'Ready', status: 'true', reason, message: '', since } as const;
-  const { condition, observedGeneration } = getEnforcement(metadata);
+  const { condition, observedGeneration } = getEnforcement({ ...metadata, createdAt: since });
   return { status: { ...common, nodes: null, observedGeneration, conditions: [condition, ready] } };
 };

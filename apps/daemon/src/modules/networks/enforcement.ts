@@ -3,6 +3,7 @@
  * the health checks. Nothing is stored: each read compares the current resources, so a change is never shown as
  * enforced early.
  */
+import assert from 'node:assert/strict';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { type Lag, PENDING, RESTORE_PENDING, toEnforcedCondition } from '@quorate/core/networks/enforcement';
 import type { Condition, Metadata } from '@quorate/core/resources/metadata';
@@ -118,8 +119,8 @@ export const createEnforcement = (context: Pick<SenderContext, 'clock' | 'signal
       return (target: Target, otherLags: readonly Lag[] = []) => {
         const lags = findLags(target);
         const sinceMs = history.observe(`${kind}/${target.fullName}`, target.project, lags);
-        const since =
-          sinceMs === undefined ? (target.createdAt ?? new Date(0).toISOString()) : new Date(sinceMs).toISOString();
+        const since = sinceMs === undefined ? target.createdAt : new Date(sinceMs).toISOString();
+        assert(since !== null, 'the caller supplies the creation time of a built-in resource');
         const condition: Condition = { ...toEnforcedCondition([...lags, ...otherLags]), since };
         const generations = [target.generation, ...lags.map(({ generation }) => generation), ...otherLags.map(() => 0)];
         return { condition, observedGeneration: generations.reduce((a, b) => Math.min(a, b)) };

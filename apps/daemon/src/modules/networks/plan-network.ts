@@ -1,6 +1,7 @@
 /** Validates a request to create or change a network, and fills in its defaults. */
 
 import type { NetworkSpec, UpdateNetworkInput } from '@quorate/core/api/networks';
+import type { Warning } from '@quorate/core/api/warnings';
 import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
 import {
   getNatAddresses,
@@ -95,6 +96,15 @@ export const planNetwork = (
     });
   return plan;
 };
+
+/** Overlay networks may overlap, for example for a copy of an environment, but no VM can then be in both. */
+export const warnAboutOverlaps = ({ name, project, cidr }: NetworkPlan, networks: readonly Subnet[]): Warning[] =>
+  networks
+    .filter((other) => other.project === project && other.name !== name && subnetsOverlap(other.cidr, cidr))
+    .map((other) => ({
+      code: 'SUBNET_OVERLAP',
+      message: `${cidr} overlaps with ${other.cidr} of network ${other.name}, so no VM can be in both networks.`,
+    }));
 
 /** Returns a network with the settings of an update. Throws `INVALID_INPUT`. */
 export const planNetworkSettings = (current: NetworkPlan, changes: UpdateNetworkInput['spec']): NetworkPlan => {

@@ -1,8 +1,8 @@
 // The tRPC and REST routes for networks.
 
-import { NetworkTopologySchema, networkKind } from '@quorate/core/api/networks';
+import { NetworkCreationPlanSchema, NetworkTopologySchema, networkKind } from '@quorate/core/api/networks';
 import { t } from '../../platform/rpc/init';
-import { viewerProcedure } from '../../platform/rpc/procedures';
+import { adminProcedure, viewerProcedure } from '../../platform/rpc/procedures';
 import { BY_NETWORK, CLUSTER_ROLE_BY_NAME, NEW_NETWORK } from '../resources/admission/route-rules';
 import {
   BY_VISIBLE_NETWORK,
@@ -10,13 +10,14 @@ import {
   readVisibleVms,
   redactNetwork,
 } from '../resources/admission/shared-resources';
-import { createResourceRoutes } from '../resources/api/routes';
+import { createDeleteCheckRoute, createResourceRoutes } from '../resources/api/routes';
 import type { ResourceService } from '../resources/api/service';
 import type { NetworksService } from './service';
 
 declare module '../../platform/rpc/services' {
   interface ApiServices {
-    readonly networks: ResourceService<typeof networkKind> & Pick<NetworksService, 'topology'>;
+    readonly networks: ResourceService<typeof networkKind> &
+      Pick<NetworksService, 'checkDelete' | 'planCreate' | 'topology'>;
   }
 }
 
@@ -34,6 +35,26 @@ export const networksRouter = t.router({
     },
     prepareRedact: prepareRedactNetwork,
   }),
+
+  planCreate: adminProcedure
+    .meta({
+      project: NEW_NETWORK,
+      rest: {
+        method: 'POST',
+        path: '/v1/network-plans',
+        tag: 'networks',
+        summary: 'Preview the creation of a network',
+      },
+    })
+    .input(networkKind.createSchema)
+    .output(NetworkCreationPlanSchema)
+    .query(({ ctx, input, signal }) => ctx.services.networks.planCreate(input, signal ?? ctx.closing)),
+
+  checkDelete: createDeleteCheckRoute(
+    networkKind,
+    { tag: 'networks', project: BY_NETWORK },
+    ({ networks }) => networks,
+  ),
 
   topology: viewerProcedure
     .meta({

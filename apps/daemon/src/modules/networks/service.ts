@@ -12,7 +12,7 @@ import type { EventType, NewEvent } from '@quorate/core/events/event';
 import { getDefaultNetwork, type NetworkPlan, planNics } from '@quorate/core/networks/network';
 import { networkCalls } from '@quorate/core/networks/network-calls';
 import type { NodeBridges } from '@quorate/core/networks/nic-options';
-import { getLabelFields } from '@quorate/core/resources/metadata';
+import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
 import { resolveNetworkName } from '@quorate/core/resources/references';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../platform/context';
@@ -35,7 +35,7 @@ import { describeNetwork, listAttachedVms, toNetworkPlan } from './describe';
 import { type FilterSources, type FilterUpdatesContext, startFilterUpdates } from './filter-updates';
 import { requireNoBalancerConflict, requireNoBalancers, withBalancerAddresses } from './load-balancers/conflicts';
 import { type OverlayDeps, startOverlayControl } from './overlay-control';
-import { listHostRoutes, planNetwork, planNetworkSettings } from './plan-network';
+import { listHostRoutes, planNetwork, planNetworkSettings, warnAboutOverlaps } from './plan-network';
 import { startNetworkReports } from './reports';
 import type { StateUpdatesContext } from './state-updates';
 import type { ReportingNode } from './topology';
@@ -62,6 +62,10 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
   });
   const { enforcement } = nodeQueries;
   const store = createNetworksStore(context.resources);
+  const startedAt = new Date(context.clock.now()).toISOString();
+  // The creation of the default project is not stored, so its network is known only since this replica has started.
+  const getProjectCreation = (project: string): string =>
+    createProjectsStore(context.resources).cache.get(project)?.metadata.createdAt ?? startedAt;
   const { service, writer } = createBasicResourceService(context, networkResource, {
     maxCount: MAX_NETWORKS,
     canUpdateBuiltIn: true,
@@ -79,7 +83,7 @@ export const startNetworksService = (context: NetworksContext, sources: FilterSo
         fetchAllBridges(records, 0),
         enforcement.prepareStatus('network', awaited, signal),
       ]);
-      return (network) => describeNetwork(network, { vms: vms.all(), nodeBridges, getEnforcement });
+      return (network) => describeNetwork(network, { vms: vms.all(), nodeBridges, getEnforcement, getProjectCreation });
     },
     subscribe: (listener) => {
       const subscriptions = [enforcement.subscribe('network', listener), subscribeToProjects(context, listener)];
@@ -142,6 +146,7 @@ const subscribeToProjects = ({ resources }: NetworksContext, listener: (change: 
   });
 
 type Service = ResourceService<typeof networkKind>;
+type CreateInput = Parameters<Service['create']>[0];
 type MutationDeps = Pick<Service, 'get'> & {
   readonly writer: ResourceWriter<NetworkRecord>;
   readonly listNodes: () => readonly ReportingNode[];
@@ -152,13 +157,20 @@ type MutationDeps = Pick<Service, 'get'> & {
 export const createNetworkMutations = (
   { events, resources }: NetworksContext,
   { writer, get, listNodes, readBridgeReports }: MutationDeps,
-): Pick<Service, 'create' | 'update' | 'delete'> => {
+) => {
   const store = createNetworksStore(resources);
   const vms = createVmsStore(resources);
   const withEvent = async (guard: Txn, event: NewEvent, signal: AbortSignal): Promise<Txn> => ({
     compares: guard.compares,
     then: [...guard.then, await events.toPut(event, signal)],
   });
+  const planCreation = async (
+    { metadata: { name, project = DEFAULT_PROJECT }, spec }: CreateInput,
+    signal: AbortSignal,
+  ) => {
+    const requested = planNetwork({ ...spec, name, project }, await store.all(signal), listHostRoutes(listNodes()));
+    return withBridgeMtu(requested, await readBridgeReports(requested));
+  };
   const changeSettings = async (
     current: NetworkRecord,
     changes: UpdateNetworkInput['spec'],
@@ -171,14 +183,13 @@ export const createNetworkMutations = (
     const { dns: _dns, searchDomains: _searchDomains, mtu: _mtu, ...kept } = current;
     return { ...kept, ...plan };
   };
-  return {
-    create: async ({ metadata, spec }, mutation) => {
+  const mutations: Pick<Service, 'create' | 'update' | 'delete'> = {
+    create: async (input, mutation) => {
+      const { metadata, spec } = input;
       const { signal } = mutation;
-      const { name } = await writer.create(metadata, mutation, async (fields) => {
+      const { name, value } = await writer.create(metadata, mutation, async (fields) => {
         const { allocationGuard } = await vms.inventory(signal);
-        const request = { ...spec, name: fields.name, project: fields.project };
-        const requested = planNetwork(request, await store.all(signal), listHostRoutes(listNodes()));
-        const plan = withBridgeMtu(requested, await readBridgeReports(requested));
+        const plan = await planCreation(input, signal);
         // Without the deny rules of the default network, a developer could avoid those rules by creating a network.
         const deny = plan.type === 'overlay' ? (store.getBuiltIn(fields.project).rules?.deny ?? []) : [];
         const rules = omitEmptyRules(spec.rules ?? { allow: [], deny });
@@ -186,7 +197,8 @@ export const createNetworkMutations = (
         const event = toEvent('network.created', { ...fields, ...plan }, summarizeNetwork(plan));
         return { record: { ...fields, ...plan, rules }, ...(await withEvent(allocationGuard, event, signal)) };
       });
-      return get(name, signal);
+      const warnings = warnAboutOverlaps(value, await store.all(signal));
+      return { ...(await get(name, signal)), ...(warnings.length > 0 && { warnings }) };
     },
     update: async (input, mutation) => {
       const { actor, signal } = mutation;
@@ -210,22 +222,25 @@ export const createNetworkMutations = (
       const { name } = input;
       const { actor, signal } = mutation;
       await writer.delete(input, mutation, async (current) => {
-        const inventory = await vms.inventory(signal);
-        // A default network exists without its record, so its VMs and load balancers are not affected.
-        if (isDefaultNetwork(name)) {
-          const reset = toEvent('network.rules-changed', { name }, `Reset by ${actor.name}`);
-          return withEvent(inventory.allocationGuard, reset, signal);
-        }
-        requireNoBalancers(name, await createLoadBalancersStore(resources).read(signal));
-        const unreadable = vms.cache
-          .unreadableWithProjects()
-          .map((vm) => (vm.project === current?.value.project ? vm.name : 'a VM of another project'));
-        requireNoVms(name, { vms: inventory.vms, unreadable });
-        const event = toEvent('network.deleted', current?.value ?? { name }, `Deleted by ${actor.name}`);
-        return withEvent(inventory.allocationGuard, event, signal);
+        const guard = await requireUnused(resources, { name, project: current?.value.project }, signal);
+        const event = isDefaultNetwork(name)
+          ? toEvent('network.rules-changed', { name }, `Reset by ${actor.name}`)
+          : toEvent('network.deleted', current?.value ?? { name }, `Deleted by ${actor.name}`);
+        return withEvent(guard, event, signal);
       });
       return { name };
     },
+  };
+  return {
+    ...mutations,
+    /** Returns the warnings of `create`, or throws the errors of `planNetwork`. It changes nothing. */
+    planCreate: async (input: CreateInput, signal: AbortSignal) => ({
+      warnings: warnAboutOverlaps(await planCreation(input, signal), await store.all(signal)),
+    }),
+    checkDelete: (name: string, signal: AbortSignal): Promise<void> =>
+      writer.checkDelete(name, signal, (current) =>
+        requireUnused(resources, { name, project: current?.value.project }, signal),
+      ),
   };
 };
 
@@ -250,12 +265,22 @@ const toEvent = (
   detail,
 });
 
-const requireNoVms = (name: string, { vms, unreadable }: Pick<VmInventory, 'vms' | 'unreadable'>): void => {
-  const users = [
-    ...new Set(listAttachedVms(name, vms).map((vm) => vm.name)),
-    ...unreadable.map((vm) => `possibly ${vm}`),
-  ];
-  if (users.length === 0) return;
+/** Throws `IN_USE` if a VM or a load balancer is in the network. Returns the guard that keeps the check valid. */
+const requireUnused = async (
+  resources: NetworksContext['resources'],
+  { name, project }: { readonly name: string; readonly project: string | undefined },
+  signal: AbortSignal,
+): Promise<Txn> => {
+  const store = createVmsStore(resources);
+  const { vms, allocationGuard } = await store.inventory(signal);
+  // A default network exists without its record, so its VMs and load balancers are not affected.
+  if (isDefaultNetwork(name)) return allocationGuard;
+  requireNoBalancers(name, await createLoadBalancersStore(resources).read(signal));
+  const unreadable = store.cache
+    .unreadableWithProjects()
+    .map((vm) => `possibly ${vm.project === project ? vm.name : 'a VM of another project'}`);
+  const users = [...new Set(listAttachedVms(name, vms).map((vm) => vm.name)), ...unreadable];
+  if (users.length === 0) return allocationGuard;
   throw new AppError('IN_USE', {
     message: `network ${name} is in use by these VMs: ${users.slice(0, 10).join(', ')}`,
     data: { name },

@@ -7,7 +7,7 @@ import { ProjectNameSchema } from '@quorate/core/resources/names';
 import { t } from '../../platform/rpc/init';
 import { adminProcedure, toMutationContext } from '../../platform/rpc/procedures';
 import { IN_ANY_PROJECT } from '../resources/admission/route-rules';
-import { createResourceRoutes } from '../resources/api/routes';
+import { createDeleteCheckRoute, createResourceRoutes } from '../resources/api/routes';
 import type { ProjectsService } from './service';
 
 declare module '../../platform/rpc/services' {
@@ -43,6 +43,8 @@ export const projectsRouter = t.router({
       await ctx.services.projectMembers.revokeOrphanedRoles(input.metadata.name, mutation.signal);
       return ctx.services.projects.create(input, mutation);
     }),
+
+  checkDelete: createDeleteCheckRoute(projectKind, { tag: 'projects' }, ({ projects }) => projects),
 
   delete: adminProcedure
     .meta({

@@ -58,8 +58,8 @@ export const createProjectsService = (context: ProjectsContext, usageReaders: re
         record: fields,
         then: [await putEvent(fields.name, current === null ? 'created' : 'changed', mutation)],
       }),
+      requireUnused: async (name, signal) => ({ compares: await requireEmpty(resources, name, signal) }),
       planDelete: async ({ name }, mutation) => ({
-        compares: await requireEmpty(resources, name, mutation.signal),
         then: [
           await putEvent(name, 'deleted', mutation),
           putDeletion(name, clock.now()),

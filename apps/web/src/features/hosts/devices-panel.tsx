@@ -1,9 +1,9 @@
 import type { Device } from '@quorate/core/api/devices';
 import { formatSelector } from '@quorate/core/vms/passthrough';
-import { Cable, Trash2 } from 'lucide-react';
+import { Cable } from 'lucide-react';
 import { useState } from 'react';
 import { ClusterLink, VmLinks } from '../../components/compute-components';
-import { ConfirmDialog } from '../../components/confirm-dialog';
+import { DeleteResourceDialog } from '../../components/delete-resource-dialog';
 import { DocumentLink } from '../../components/document-link';
 import { hostPagePath } from '../../components/host-link';
 import { LabelsDialog } from '../../components/labels-dialog';
@@ -59,12 +59,11 @@ export const DevicesPanel = () => {
   const [dialog, setDialog] = useState<OpenDialog | null>(null);
   const listActions = (device: Device) => {
     const open = (action: OpenDialog['action']) => () => setDialog({ action, device });
-    const useReason = device.status.vms.length > 0 ? 'Remove the device from its VMs first.' : null;
     return [
       { label: 'Edit…', disabledReason, onSelect: open('edit') },
       { label: 'Edit labels…', disabledReason, onSelect: open('labels') },
       yaml.getAction(device.metadata.name),
-      { label: 'Delete…', disabledReason: disabledReason ?? useReason, isDanger: true, onSelect: open('delete') },
+      { label: 'Delete…', disabledReason, isDanger: true, onSelect: open('delete') },
     ];
   };
   const empty = (
@@ -98,19 +97,8 @@ const DeviceDialog = ({ action, device, onClose }: OpenDialog & { readonly onClo
   if (action === 'labels')
     return <LabelsDialog kind="devices" metadata={device.metadata} disabledReason={disabledReason} onClose={onClose} />;
   return (
-    <ConfirmDialog
-      title={`Delete device ${name}?`}
-      name={name}
-      verb="Delete device"
-      icon={Trash2}
-      rule="admin"
-      request={(api) => api.devices.delete.mutate}
-      input={{ name }}
-      refresh="compute"
-      errorTitle="Failed to delete the device"
-      onClose={onClose}
-    >
-      <p>The name and its grants are deleted. The hardware and its data do not change.</p>
-    </ConfirmDialog>
+    <DeleteResourceDialog kind="devices" name={name} asksForName onClose={onClose}>
+      The name and its grants are deleted. The hardware and its data do not change.
+    </DeleteResourceDialog>
   );
 };

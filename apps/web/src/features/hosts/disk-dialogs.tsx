@@ -23,6 +23,7 @@ import { useQueryClient } from '@tanstack/react-query';
 import { Eraser, HardDrive, Network, Replace, Trash2, Unplug } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
+import { useDeleteCheck } from '../../components/delete-resource-dialog';
 import { DocumentLink } from '../../components/document-link';
 import { FormCheckbox, FormCheckboxList, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -35,7 +36,7 @@ import { Checkbox } from '../../ui/checkbox';
 import { Notice } from '../../ui/notice';
 
 type HostDisks = { readonly name: string; readonly available: readonly Disk[] };
-type MountRequest = HostDisks & { readonly mount: HostMount };
+type MountRequest = HostDisks & { readonly mount: HostMount & { readonly isRegistered: boolean } };
 /** `pool` is null for the system mirror. `available` then includes the disks that can rejoin it. */
 type ReplaceRequest = HostDisks & { readonly pool: string | null; readonly mirror: Mirror | null };
 /** `disks` has the disks that share their old storage, which can only be wiped together. */
@@ -291,23 +292,27 @@ const MountNfsDialog = ({ onNfsResult, onClose }: NfsProps) => {
   );
 };
 
-const UnmountNfsDialog = ({ mount: { pool, source }, onNfsResult, onClose }: MountRequest & NfsProps) => (
-  <ConfirmDialog
-    title={`Unmount storage pool ${pool} on all hosts?`}
-    name={pool}
-    verb="Delete and unmount"
-    icon={Unplug}
-    rule="admin"
-    request={(api) => api.hostDisks.unmountNfs.mutate}
-    input={{ pool }}
-    refresh={(trpc) => [trpc.hostDisks.list.queryFilter(), trpc.pools.list.queryFilter()]}
-    errorTitle="Failed to unmount the export"
-    onDone={(output) => {
-      onNfsResult({ ...output, action: 'unmount' });
-      onClose();
-    }}
-    onClose={onClose}
-  >
-    <p>The storage pool will be deleted from the cluster. The files in {source} are kept.</p>
-  </ConfirmDialog>
-);
+const UnmountNfsDialog = ({ mount: { pool, source, isRegistered }, onNfsResult, onClose }: MountRequest & NfsProps) => {
+  const { disabledReason, rejection } = useDeleteCheck(isRegistered ? 'pools' : null, pool);
+  return (
+    <ConfirmDialog
+      title={`Unmount storage pool ${pool} on all hosts?`}
+      name={pool}
+      verb="Delete and unmount"
+      disabledReason={disabledReason}
+      icon={Unplug}
+      rule="admin"
+      request={(api) => api.hostDisks.unmountNfs.mutate}
+      input={{ pool }}
+      refresh={(trpc) => [trpc.hostDisks.list.queryFilter(), trpc.pools.list.queryFilter()]}
+      errorTitle="Failed to unmount the export"
+      onDone={(output) => {
+        onNfsResult({ ...output, action: 'unmount' });
+        onClose();
+      }}
+      onClose={onClose}
+    >
+      {rejection ?? <p>The storage pool will be deleted from the cluster. The files in {source} are kept.</p>}
+    </ConfirmDialog>
+  );
+};

@@ -1,8 +1,8 @@
 // The dialog that starts the maintenance, the reboot, the update or the upgrade of hosts.
 
+import { describePlannedHost, findPlanRejection, getRequiredConsent } from '@quorate/core/api/host-operation-plan';
 import type { HostOperationKind, PlannedHost } from '@quorate/core/api/host-operations';
-import { describeUpdates } from '@quorate/core/hosts/updates';
-import { type DowntimeConsent, listDowntime, listUnconfirmed } from '@quorate/core/vms/downtime';
+import { type DowntimeConsent, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
@@ -45,7 +45,7 @@ const usePlan = (target: OperationTarget) => {
   const [consent, setConsent] = useState({ confirmed: [] as DowntimeConsent[], allowQuorumLoss: false });
   const hosts = plan.data?.hosts ?? [];
   const vms = hosts.flatMap((host) => host.vms);
-  const needed = { confirmed: listDowntime(vms), allowQuorumLoss: hosts.some(({ losesQuorum }) => losesQuorum) };
+  const needed = getRequiredConsent({ hosts });
   const isAccepted =
     listUnconfirmed(vms, consent.confirmed).length === 0 && (consent.allowQuorumLoss || !needed.allowQuorumLoss);
   const subjects = [
@@ -69,21 +69,12 @@ const usePlan = (target: OperationTarget) => {
       )}
     </>
   );
-  return { hosts, version: plan.data?.version, isLoaded: plan.isSuccess, consent, isAccepted, content };
+  return { plan: plan.isSuccess ? plan.data : undefined, consent, isAccepted, content };
 };
 
 const HostPlan = ({ host, kind }: { readonly host: PlannedHost; readonly kind: HostOperationKind }) => {
-  const { name, skipReason, blockers, warnings, losesQuorum, vms, updates } = host;
-  const lines = [
-    ...(skipReason === null ? [...blockers, ...warnings] : [capitalizeSentence(skipReason)]),
-    ...(losesQuorum ? ['The cluster has no quorum while this host is down.'] : []),
-    ...(kind === 'update' && updates && skipReason === null
-      ? [`Updates at the last check: ${describeUpdates(updates, null)}.`]
-      : []),
-    ...(kind !== 'upgrade' && skipReason === null && blockers.length === 0 && vms.length === 0
-      ? ['No VMs run on this host.']
-      : []),
-  ];
+  const { name, skipReason, blockers, vms } = host;
+  const lines = skipReason === null ? describePlannedHost(host, kind) : [capitalizeSentence(skipReason)];
   const verdict = blockers.length === 0 ? (['ok', 'Safety check passed'] as const) : (['warning', 'Not safe'] as const);
   const [tone, label] = skipReason === null ? verdict : (['neutral', 'Skipped'] as const);
   return (
@@ -106,12 +97,12 @@ type StartProps = { readonly target: OperationTarget; readonly extraButtons?: Re
 
 /** Shows the safety check and the plan of an operation, and starts it with one confirmation. */
 export const StartOperationDialog = ({ target, extraButtons, onClose }: StartProps) => {
-  const { hosts, version, isLoaded, consent, isAccepted, content } = usePlan(target);
+  const { plan, consent, isAccepted, content } = usePlan(target);
+  const version = plan?.version;
   const { verb, effect } = TEXTS[target.kind];
   const getDisabledReason = (): string | null => {
-    if (!isLoaded) return 'The safety check has no result yet.';
-    if (hosts.some(({ blockers }) => blockers.length > 0)) return 'The safety check has not passed.';
-    if (hosts.every(({ skipReason }) => skipReason !== null)) return 'No host can be updated.';
+    if (plan === undefined) return 'The safety check has no result yet.';
+    if (findPlanRejection(plan) !== null) return 'The safety check has not passed.';
     return isAccepted ? null : 'Accept the downtime first.';
   };
   return (

@@ -1,4 +1,10 @@
-import { type LoadBalancer, loadBalancerKind } from '@quorate/core/api/load-balancers';
+import {
+  type LoadBalancer,
+  loadBalancerKind,
+  type PlanBackendsInput,
+  PlanBackendsInputSchema,
+} from '@quorate/core/api/load-balancers';
+import { useQuery } from '@tanstack/react-query';
 import { Split } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
 import { AdvancedOptions } from '../../components/form/advanced-options';
@@ -9,10 +15,12 @@ import { toLabels, toMetadataDraft, validateLabelText } from '../../components/f
 import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useToFullName } from '../../components/project-components';
-import { useApi } from '../../lib/api-context';
+import { useApi, useTRPC } from '../../lib/api-context';
 import { useComputeMutation, useLoadBalancers, useNetworks } from '../../lib/compute-queries';
+import { useProjectOptions } from '../../lib/project-context';
 import { toEditInput, toNameOption, withFullName } from '../../lib/resources';
-import { MetadataFields, SelectorPreview } from './network-components';
+import { MetadataFields } from './network-components';
+import { formatFirstNames } from './plan-drawing';
 
 const PORT_MESSAGE = 'Enter a port from 1 to 65535.';
 
@@ -112,7 +120,7 @@ export const LoadBalancerDialog = ({ balancer, onClose }: LoadBalancerDialogProp
         </>
       )}
       <FormText control={control} name="spec.selector" label="Backend selector" placeholder="app=web" required mono />
-      <SelectorPreview selector={values.spec.selector.trim() || null} />
+      <BackendsPreview network={values.spec.network} selector={values.spec.selector.trim()} />
       <PortFields />
       <AdvancedOptions>
         <HealthCheckFields />
@@ -123,6 +131,21 @@ export const LoadBalancerDialog = ({ balancer, onClose }: LoadBalancerDialogProp
         <MetadataFields />
       </AdvancedOptions>
     </FormDialog>
+  );
+};
+
+/** Shows, while the user types, which VMs would be the backends, and why other matching VMs would not. */
+const BackendsPreview = (input: PlanBackendsInput) => {
+  const enabled = PlanBackendsInputSchema.safeParse(input).success;
+  const { data } = useQuery(
+    useTRPC().loadBalancers.planBackends.queryOptions(input, { ...useProjectOptions(), enabled, gcTime: 0 }),
+  );
+  const skipped = data?.skipped.map(({ vm, reason }) => `${vm} (${reason})`) ?? [];
+  return (
+    <p role="status" className="min-h-4 text-xs text-soft wrap-anywhere">
+      {data && `Backends: ${formatFirstNames(data.backends) || 'none yet'}.`}
+      {skipped.length > 0 && ` Left out: ${formatFirstNames(skipped)}.`}
+    </p>
   );
 };
 

@@ -7,6 +7,7 @@ import { getNetworkDomain } from '@quorate/core/networks/overlay';
 import { Monitor, Split } from 'lucide-react';
 import { CellLine, CellWarning, MetadataMark } from '../../components/cell-parts';
 import { LINK_CLASSES, VmLink } from '../../components/compute-components';
+import { DeleteResourceDialog } from '../../components/delete-resource-dialog';
 import { Help } from '../../components/help';
 import { HostLink } from '../../components/host-link';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
@@ -30,7 +31,6 @@ import { WarningText } from '../../ui/warning-text';
 import { LoadBalancerDialog } from './load-balancer-dialog';
 import {
   CreateButton,
-  DeleteDialog,
   EditMenu,
   matchesResource,
   type OpenDialog,
@@ -159,10 +159,10 @@ export const LoadBalancersPanel = () => {
         </ProjectScope>
       )}
       {dialog?.action === 'delete' && (
-        <DeleteDialog kind="loadBalancers" name={dialog.item.metadata.fullName} onClose={onClose}>
+        <DeleteResourceDialog kind="loadBalancers" name={dialog.item.metadata.fullName} onClose={onClose}>
           Clients can no longer connect to the load balancer's name, address or published port. The backend VMs keep
           running.
-        </DeleteDialog>
+        </DeleteResourceDialog>
       )}
     </Panel>
   );

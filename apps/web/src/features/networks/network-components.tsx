@@ -4,28 +4,20 @@ import { getGrantedRole } from '@quorate/core/access/project-access';
 import type { LoadBalancer } from '@quorate/core/api/load-balancers';
 import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import type { SecurityGroup } from '@quorate/core/api/security-groups';
-import { LabelSelectorSchema } from '@quorate/core/resources/label-selector';
 import type { Metadata } from '@quorate/core/resources/metadata';
-import { useQuery } from '@tanstack/react-query';
-import { Plus, Trash2 } from 'lucide-react';
-import { type ReactNode, useState } from 'react';
+import { Plus } from 'lucide-react';
+import { useState } from 'react';
 import { useFormContext } from 'react-hook-form';
 import { LINK_CLASSES } from '../../components/compute-components';
-import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormTextArea } from '../../components/form/fields';
 import { toLabelText } from '../../components/form/label-draft';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useYamlView } from '../../components/yaml-view';
-import { useTRPC } from '../../lib/api-context';
-import { formatList } from '../../lib/format';
-import { useProject, useProjectOptions, useRoles } from '../../lib/project-context';
-import { getFullName } from '../../lib/resources';
+import { useProject, useRoles } from '../../lib/project-context';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { containsText } from './plan-drawing';
-
-const PREVIEW_LIMIT = 5;
 
 type Kind = 'networks' | 'securityGroups' | 'loadBalancers';
 
@@ -46,24 +38,6 @@ export const SelectorLink = ({ selector }: { readonly selector: string }) => (
     {selector.trim() || 'All VMs'}
   </PageLink>
 );
-
-/** Shows which VMs a selector matches while the user types it. Null or an invalid selector shows nothing. */
-export const SelectorPreview = ({ selector }: { readonly selector: string | null }) => {
-  const enabled = LabelSelectorSchema.safeParse(selector).success;
-  const { data } = useQuery(
-    useTRPC().vms.list.queryOptions(
-      { selector: selector ?? '', limit: PREVIEW_LIMIT },
-      { ...useProjectOptions(), enabled },
-    ),
-  );
-  const names = data?.items.map(getFullName) ?? [];
-  if (data && data.total > names.length) names.push(`${data.total - names.length} more`);
-  return (
-    <p role="status" className="min-h-4 text-xs text-soft">
-      {enabled && data && (names.length === 0 ? 'No VM matches yet.' : `Matching VMs: ${formatList(names)}.`)}
-    </p>
-  );
-};
 
 /** The fields `description` and `labels` of the enclosing form. */
 export const MetadataFields = () => {
@@ -120,36 +94,6 @@ export const EditMenu = <Item extends SecurityGroup | LoadBalancer>({ item, onOp
       />
       {yaml.dialog}
     </>
-  );
-};
-
-type DeleteDialogProps = {
-  readonly kind: Kind;
-  readonly name: string;
-  readonly onClose: () => void;
-  /** Describes the effect of the deletion. */
-  readonly children: ReactNode;
-};
-
-export const DeleteDialog = ({ kind, name, onClose, children }: DeleteDialogProps) => {
-  const { noun } = RESOURCE_KINDS[kind];
-  return (
-    <ConfirmDialog
-      title={`Delete ${noun} ${name}?`}
-      verb={`Delete ${noun}`}
-      icon={Trash2}
-      rule="developer"
-      request={(api) =>
-        (input: { name: string }, idempotency): Promise<unknown> =>
-          api[kind].delete.mutate(input, idempotency)
-        }
-      input={{ name }}
-      refresh="compute"
-      errorTitle={`Failed to delete the ${noun}`}
-      onClose={onClose}
-    >
-      <p>{children}</p>
-    </ConfirmDialog>
   );
 };
 

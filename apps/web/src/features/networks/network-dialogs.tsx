@@ -4,6 +4,10 @@ import { type Network, networkKind } from '@quorate/core/api/networks';
 import { NO_RULES } from '@quorate/core/networks/network-rules';
 import { OVERLAY_MTU } from '@quorate/core/networks/network-state';
 import { Network as NetworkIcon, Shield } from 'lucide-react';
+import { useState } from 'react';
+import type * as z from 'zod';
+import { ConfirmDialog } from '../../components/confirm-dialog';
+import { Consequences } from '../../components/consequences';
 import { FormSelect, FormText, FormTextArea } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { toList, toNumber, toOptional } from '../../components/form/form-rules';
@@ -11,6 +15,7 @@ import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
 import { useToFullName } from '../../components/project-components';
 import { useApi } from '../../lib/api-context';
+import { toApiFailure } from '../../lib/api-failure';
 import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
 import { useProject, useRoles } from '../../lib/project-context';
 import { toPatchInput, toUpdateInput, withFullName } from '../../lib/resources';
@@ -101,6 +106,38 @@ const toNetworkInput = (values: typeof NEW_NETWORK) => {
   return { metadata: { name }, spec };
 };
 
+/** A request that the user must confirm, and the server's warnings about it. */
+type Review = { readonly input: z.input<typeof networkKind.createSchema>; readonly lines: readonly string[] };
+
+const readWarnings = async (api: ReturnType<typeof useApi>, input: Review['input']) => {
+  // A subnet that Quorate chooses never overlaps.
+  if (input.spec?.cidr === undefined) return [];
+  try {
+    return (await api.networks.planCreate.query(input)).warnings;
+  } catch (error) {
+    // Only the creation can tell a name that is taken from the retry of a request that has succeeded.
+    if (toApiFailure(error).code === 'CONFLICT') return [];
+    throw error;
+  }
+};
+
+const ReviewDialog = ({ input, lines, ...callbacks }: Review & Record<'onDone' | 'onClose', () => void>) => (
+  <ConfirmDialog
+    {...callbacks}
+    title={`Create network ${input.metadata.name} with this subnet?`}
+    verb="Create anyway"
+    cancelLabel="Back"
+    variant="primary"
+    request={(api) => api.networks.create.mutate}
+    input={input}
+    refresh="compute"
+    errorTitle="Failed to create the network"
+  >
+    <Consequences lines={lines} />
+    <p>The subnet cannot be changed later.</p>
+  </ConfirmDialog>
+);
+
 export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void }) => {
   const api = useApi();
   const { form, control, values } = useApiForm({
@@ -112,9 +149,14 @@ export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void 
   const { type } = values;
   const qualify = useToFullName();
   const isAdmin = useRoles().role === 'admin';
+  const [review, setReview] = useState<Review | null>(null);
   const create = useComputeMutation({
-    run: api.networks.create.mutate,
-    onSuccess: onClose,
+    run: async (input: Review['input'], idempotency): Promise<Review | null> => {
+      const warnings = await readWarnings(api, input);
+      if (warnings.length > 0) return { input, lines: warnings.map(({ message }) => message) };
+      return api.networks.create.mutate(input, idempotency).then(() => null);
+    },
+    onSuccess: (result) => (result === null ? onClose() : setReview(result)),
   });
   return (
     <FormDialog
@@ -127,6 +169,7 @@ export const CreateNetworkDialog = ({ onClose }: { readonly onClose: () => void 
       errorTitle="Failed to create the network"
       onSubmit={(input) => create.mutate(type === 'bridge' ? input : withFullName(input, qualify))}
       onClose={onClose}
+      afterForm={review && <ReviewDialog {...review} onDone={onClose} onClose={() => setReview(null)} />}
     >
       <NameField control={control} name="name" />
       {isAdmin && <FormSelect control={control} name="type" label="Type" options={TYPES} />}

@@ -3,6 +3,7 @@ import type { Network } from '@quorate/core/api/networks';
 import type { ReactNode } from 'react';
 import { CellLine, CellWarning, MetadataMark } from '../../components/cell-parts';
 import { LINK_CLASSES } from '../../components/compute-components';
+import { DeleteResourceDialog } from '../../components/delete-resource-dialog';
 import { useLabelsEditor } from '../../components/labels-editor';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
@@ -18,7 +19,7 @@ import { useOpenDialog, useQueryParams } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
-import { CreateButton, DeleteDialog, matchesResource, type OpenDialog, useNetworkRule } from './network-components';
+import { CreateButton, matchesResource, type OpenDialog, useNetworkRule } from './network-components';
 import { NetworkDetails } from './network-details';
 import { CreateNetworkDialog, RulesDialog } from './network-dialogs';
 import { NetworkSettingsDialog } from './network-settings-dialog';
@@ -103,10 +104,10 @@ export const NetworksPanel = ({ extraActions }: { readonly extraActions: ReactNo
       {dialog?.action === 'configure' && <NetworkSettingsDialog network={dialog.item} onClose={onClose} />}
       {dialog?.action === 'edit' && <RulesDialog network={dialog.item} onClose={onClose} />}
       {dialog?.action === 'delete' && (
-        <DeleteDialog kind="networks" name={dialog.item.metadata.fullName} onClose={onClose}>
+        <DeleteResourceDialog kind="networks" name={dialog.item.metadata.fullName} onClose={onClose}>
           The network will be deleted from the cluster.
           {dialog.item.spec.type === 'bridge' && ' The Linux bridges on the hosts are not changed.'}
-        </DeleteDialog>
+        </DeleteResourceDialog>
       )}
     </>
   );
@@ -161,7 +162,8 @@ const NetworkMenu = ({ network, onOpen }: NetworkMenuProps) => {
           {
             label: 'Delete…',
             disabledReason:
-              disabledReasonFor(type === 'bridge' ? 'admin' : networkRule, project) ?? getDeleteBlockedReason(network),
+              disabledReasonFor(type === 'bridge' ? 'admin' : networkRule, project) ??
+              (network.metadata.isBuiltIn ? 'Built-in networks cannot be deleted.' : null),
             isDanger: true,
             onSelect: () => onOpen({ action: 'delete', item: network }),
           },
@@ -171,9 +173,4 @@ const NetworkMenu = ({ network, onOpen }: NetworkMenuProps) => {
       {labels.dialog}
     </>
   );
-};
-
-const getDeleteBlockedReason = ({ metadata, status }: Network): string | null => {
-  if (metadata.isBuiltIn) return 'Built-in networks cannot be deleted.';
-  return status.vms.length > 0 ? 'VMs are attached to this network.' : null;
 };

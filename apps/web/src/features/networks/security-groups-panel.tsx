@@ -5,6 +5,7 @@ import { hasPickedVms } from '@quorate/core/resources/membership';
 import { Shield } from 'lucide-react';
 import { CellLine, CellWarning, MetadataMark } from '../../components/cell-parts';
 import { LINK_CLASSES } from '../../components/compute-components';
+import { DeleteResourceDialog } from '../../components/delete-resource-dialog';
 import { Help } from '../../components/help';
 import { ListSearch, NothingFound, useSearch } from '../../components/list-search';
 import { ListState } from '../../components/list-state';
@@ -17,7 +18,7 @@ import { useOpenDialog } from '../../lib/use-query-params';
 import { type Column, DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
 import { Panel } from '../../ui/panel';
-import { CreateButton, DeleteDialog, EditMenu, matchesResource, type OpenDialog } from './network-components';
+import { CreateButton, EditMenu, matchesResource, type OpenDialog } from './network-components';
 import { SecurityGroupDialog } from './security-group-dialog';
 
 const MAX_WARNINGS = 5;
@@ -96,11 +97,10 @@ export const SecurityGroupsPanel = () => {
         </ProjectScope>
       )}
       {dialog?.action === 'delete' && (
-        <DeleteDialog kind="securityGroups" name={dialog.item.metadata.fullName} onClose={onClose}>
-          The group applies to {formatPlural(dialog.item.status.vms.length, 'VM')}. A VM that has no other group will
-          accept all traffic from its network. A VM that has other groups can lose the connections that only this group
-          allows.
-        </DeleteDialog>
+        <DeleteResourceDialog kind="securityGroups" name={dialog.item.metadata.fullName} onClose={onClose}>
+          The group applies to {formatPlural(dialog.item.status.vms.length, 'VM')}. A VM that has other groups can lose
+          the connections that only this group allows.
+        </DeleteResourceDialog>
       )}
     </Panel>
   );

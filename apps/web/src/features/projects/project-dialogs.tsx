@@ -1,12 +1,11 @@
-// The dialogs that create, edit and delete a project.
+// The dialog that creates and edits a project.
 
 import { type Project, projectKind } from '@quorate/core/api/projects';
 import { ALLOW_ALL } from '@quorate/core/projects/project';
 import { toBytes, toSize } from '@quorate/core/resources/size';
 import { useQuery } from '@tanstack/react-query';
-import { FolderKanban, Trash2 } from 'lucide-react';
+import { FolderKanban } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
-import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckboxList, FormText, FormTextArea } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { toList, toNumber } from '../../components/form/form-rules';
@@ -173,25 +172,5 @@ const AllowedField = ({ name, noun, choices }: AllowedFieldProps) => {
         options={[{ value: ALLOW_ALL, label: `All ${noun}` }, ...names.map((value) => ({ value, label: value }))]}
       />
     </fieldset>
-  );
-};
-
-/** Deletes an empty project after the user has typed its name. */
-export const DeleteProjectDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
-  return (
-    <ConfirmDialog
-      title={`Delete project ${name}?`}
-      name={name}
-      verb="Delete project"
-      icon={Trash2}
-      rule="admin"
-      request={(api) => api.projects.delete.mutate}
-      input={{ name }}
-      refresh="compute"
-      errorTitle="Failed to delete the project"
-      onClose={onClose}
-    >
-      <p>Only an empty project can be deleted. Its members lose their roles in the project, and keep their accounts.</p>
-    </ConfirmDialog>
   );
 };

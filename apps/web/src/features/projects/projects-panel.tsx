@@ -1,6 +1,7 @@
 import type { Project } from '@quorate/core/api/projects';
 import { Plus } from 'lucide-react';
 import { LINK_CLASSES } from '../../components/compute-components';
+import { DeleteResourceDialog } from '../../components/delete-resource-dialog';
 import { useLabelsEditor } from '../../components/labels-editor';
 import { ListState } from '../../components/list-state';
 import { usePageContext } from '../../components/page-context';
@@ -15,7 +16,7 @@ import { type Column, DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
 import { BudgetsDialog } from './budgets-dialog';
 import { MembersDialog } from './members-dialog';
-import { DeleteProjectDialog, ProjectDialog } from './project-dialogs';
+import { ProjectDialog } from './project-dialogs';
 import { listAllowances } from './project-summaries';
 
 type OpenDialog =
@@ -80,14 +81,13 @@ export const ProjectsPanel = () => {
       {dialog?.action === 'edit' && <ProjectDialog project={dialog.project} onClose={onClose} />}
       {dialog?.action === 'budgets' && <BudgetsDialog project={dialog.project} onClose={onClose} />}
       {dialog?.action === 'members' && <MembersDialog project={dialog.project.metadata.name} onClose={onClose} />}
-      {dialog?.action === 'delete' && <DeleteProjectDialog name={dialog.project.metadata.name} onClose={onClose} />}
+      {dialog?.action === 'delete' && (
+        <DeleteResourceDialog kind="projects" name={dialog.project.metadata.name} asksForName onClose={onClose}>
+          The members lose their roles in the project, and keep their accounts.
+        </DeleteResourceDialog>
+      )}
     </Panel>
   );
-};
-
-const getDeleteBlockedReason = ({ metadata, status }: Project): string | null => {
-  if (metadata.isBuiltIn) return 'The default project cannot be deleted.';
-  return status.used.vms > 0 ? "Delete the project's VMs first." : null;
 };
 
 const ProjectName = ({ project }: { readonly project: Project }) => {
@@ -127,7 +127,8 @@ const ProjectMenu = ({
           {
             label: 'Delete…',
             isDanger: true,
-            disabledReason: disabledReason ?? getDeleteBlockedReason(project),
+            disabledReason:
+              disabledReason ?? (project.metadata.isBuiltIn ? 'The default project cannot be deleted.' : null),
             onSelect: () => onOpen({ action: 'delete', project }),
           },
         ]}

@@ -9,6 +9,7 @@ import {
   type StoragePlan,
 } from '@quorate/core/api/storage';
 import type { Check } from '@quorate/core/plans/check';
+import { COPIES } from '@quorate/core/storage/ceph';
 import type { CandidateDisk, StorageStatus } from '@quorate/core/storage/schemas';
 import { useQuery } from '@tanstack/react-query';
 import { Eraser } from 'lucide-react';
@@ -41,7 +42,6 @@ type WizardProps = {
 type StepProps = WizardProps & { readonly title: string; readonly isSetup: boolean };
 type Selection = PlanStorageInput & { readonly pool: string };
 
-const MIN_HOSTS = 3;
 const NO_MUTATION = { isPending: false, failure: null };
 const SelectionSchema = PlanStorageInputSchema.extend({ pool: EnableStorageInputSchema.shape.pool });
 
@@ -98,7 +98,7 @@ const SelectDisksStep = ({ title, isSetup, status, replaces, previous, onNext, o
   });
   // The pool and the network can be chosen until Ceph exists.
   const isFirstSetup = status.health === null;
-  const lacksHosts = plan !== undefined && isFirstSetup && hosts.length < MIN_HOSTS;
+  const lacksHosts = plan !== undefined && isFirstSetup && hosts.length < COPIES;
   const advice = isSetup
     ? 'Select at least one disk on each of three hosts. SSDs of the same size work best.'
     : 'Select a disk on a storage host, or on another host to add it.';
@@ -160,8 +160,13 @@ const SelectDisksStep = ({ title, isSetup, status, replaces, previous, onNext, o
 type ReviewProps = StepProps & { readonly selection: Selection; readonly onBack: () => void };
 
 const ReviewStep = (props: ReviewProps) => {
-  const { title, selection, onBack, onClose } = props;
-  const { data: plan, error, isFetching, refetch } = usePlan({ disks: selection.disks, network: selection.network });
+  const { title, selection, replaces, onBack, onClose } = props;
+  const {
+    data: plan,
+    error,
+    isFetching,
+    refetch,
+  } = usePlan({ disks: selection.disks, network: selection.network, replaces: replaces?.osd });
   const checkAgain = (): void => void refetch();
   // The confirmation is unmounted during each check, so the user must confirm every new plan.
   if (plan && !error && !isFetching) return <ConfirmStep {...props} plan={plan} onCheckAgain={checkAgain} />;

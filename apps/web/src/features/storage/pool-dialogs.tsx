@@ -1,10 +1,9 @@
-// The dialogs of the Storage page, which create, edit and delete a storage pool.
+// The dialog that creates and edits a storage pool.
 
 import { type Pool, poolKind } from '@quorate/core/api/pools';
 import { POOL_TYPES, type PoolType } from '@quorate/core/storage/pool-types';
-import { HardDrive, Trash2 } from 'lucide-react';
+import { HardDrive } from 'lucide-react';
 import type * as z from 'zod';
-import { ConfirmDialog } from '../../components/confirm-dialog';
 import { FormCheckbox, FormCheckboxList, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { NameField } from '../../components/form/name-field';
@@ -174,24 +173,5 @@ export const PoolDialog = ({ pool, onClose }: { readonly pool: Pool | null; read
         </Notice>
       )}
     </FormDialog>
-  );
-};
-
-/** Confirms deleting a storage pool. The pool's files stay on the nodes. */
-export const DeletePoolDialog = ({ name, onClose }: { readonly name: string; readonly onClose: () => void }) => {
-  return (
-    <ConfirmDialog
-      title={`Delete storage pool ${name}?`}
-      verb="Delete pool"
-      icon={Trash2}
-      rule="admin"
-      request={(api) => api.pools.delete.mutate}
-      input={{ name, confirm: name }}
-      refresh="compute"
-      errorTitle="Failed to delete the storage pool"
-      onClose={onClose}
-    >
-      <p>The storage pool will be deleted from the cluster. The data in its directory or Ceph pool is kept.</p>
-    </ConfirmDialog>
   );
 };

@@ -6,6 +6,7 @@ import { Plus } from 'lucide-react';
 import { useState } from 'react';
 import { CellLine, CellWarning, MetadataMark } from '../../components/cell-parts';
 import { ClusterLink, ComputeFailure, JobNotice } from '../../components/compute-components';
+import { DeleteResourceDialog } from '../../components/delete-resource-dialog';
 import { Help } from '../../components/help';
 import { useLabelsEditor } from '../../components/labels-editor';
 import { ListState } from '../../components/list-state';
@@ -23,7 +24,7 @@ import { Notice } from '../../ui/notice';
 import { Panel } from '../../ui/panel';
 import { ProgressBar } from '../../ui/progress-bar';
 import { StatusLabel } from '../../ui/status-label';
-import { DeletePoolDialog, PoolDialog } from './pool-dialogs';
+import { PoolDialog } from './pool-dialogs';
 
 type PoolAction = 'scan' | 'toggle-default' | 'edit' | 'delete';
 type OpenDialog =
@@ -90,7 +91,11 @@ export const PoolsPanel = ({ name: selected }: { readonly name?: string }) => {
         </ListState>
       </Panel>
       {openDialog?.action === 'edit' && <PoolDialog pool={openDialog.pool} onClose={onClose} />}
-      {openDialog?.action === 'delete' && <DeletePoolDialog name={openDialog.pool.metadata.name} onClose={onClose} />}
+      {openDialog?.action === 'delete' && (
+        <DeleteResourceDialog kind="pools" name={openDialog.pool.metadata.name} onClose={onClose}>
+          The storage pool will be deleted from the cluster. The data in its directory or Ceph pool is kept.
+        </DeleteResourceDialog>
+      )}
     </>
   );
 };
@@ -142,7 +147,6 @@ const PoolMenu = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: 
   const { name, isBuiltIn } = pool.metadata;
   const editDisabledReason =
     disabledReasonFor('admin') ?? (isBuiltIn ? 'The built-in pool exists on every host and cannot be changed.' : null);
-  const inUseReason = pool.status.vms.length > 0 ? 'The pool contains VM disks.' : null;
   const yaml = useYamlView('StoragePool');
   const labels = useLabelsEditor('pools', () => editDisabledReason);
   return (
@@ -161,7 +165,7 @@ const PoolMenu = ({ pool, onAction }: { readonly pool: Pool; readonly onAction: 
           yaml.getAction(name),
           {
             label: 'Delete…',
-            disabledReason: editDisabledReason ?? inUseReason,
+            disabledReason: editDisabledReason,
             isDanger: true,
             onSelect: () => onAction('delete'),
           },

@@ -114,7 +114,6 @@ const RemoveDiskDialog = ({ disk: { id, host, osd }, onClose }: DiskProps) => (
       The data of the disk is copied to the other disks while VMs keep running. The disk is removed only when its data
       is safe. Until then, you can keep the disk.
     </p>
-    <p>A working disk can be removed only if three hosts with disks remain and the data fits.</p>
   </ConfirmDialog>
 );
 
@@ -149,7 +148,6 @@ const RemoveHostDialog = ({ name, onClose }: Closable & { readonly name: string 
       All replicated disks of the host are removed when their data is safe on other hosts. The host does not need to be
       online, and it stays in the cluster.
     </p>
-    <p>A working host can be removed only if three hosts with disks remain and the data fits.</p>
   </ConfirmDialog>
 );
 

@@ -99,13 +99,12 @@ const RecoveryProgress = ({ percent, remainingSeconds }: NonNullable<StorageStat
 );
 
 /** The actions that the remedies of the problems refer to. */
-const RemedyButtons = ({ status: { health, capacity, release, needsKeyRotation }, open }: HealthProps) => {
+const RemedyButtons = ({ status: { capacity, release, needsKeyRotation, isFull }, open }: HealthProps) => {
   const common = { size: 'small', disabledReason: usePageContext().disabledReasonFor('admin') } as const;
   const isReleased = capacity?.isReserveReleased === true;
-  const mayBeFull = health === 'unavailable' && (capacity?.usedBytes ?? 0) > (capacity?.safeBytes ?? 0);
   return (
     <div className="flex flex-wrap gap-2 empty:hidden">
-      {(isReleased || mayBeFull) && (
+      {(isReleased || isFull) && (
         <Button {...common} onClick={() => open({ action: 'reserve', isReleased: !isReleased })}>
           {isReleased ? 'Restore the reserve…' : 'Release the reserve…'}
         </Button>

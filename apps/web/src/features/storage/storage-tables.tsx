@@ -79,20 +79,28 @@ const DISK_COLUMNS: readonly Column<HostDisk>[] = [
 /** The rows have actions only while the storage is enabled. */
 export const StorageTables = ({ status: { state, hosts }, busyReason: disabledReason, open }: TablesProps) => {
   const disks = hosts.flatMap(({ name, disks }) => disks.map((disk) => ({ ...disk, host: name })));
-  const removal = { label: 'Remove…', icon: Trash2, isDanger: true, disabledReason };
+  const toRemoval = (risk: string | undefined) => ({
+    label: 'Remove…',
+    icon: Trash2,
+    isDanger: true,
+    disabledReason: disabledReason ?? (risk === undefined ? null : `Not possible, because ${risk}.`),
+  });
   const toRestart = (noun: string, daemon: string, label: string): MenuAction => ({
     label: `Restart ${noun}…`,
     icon: RotateCw,
     onSelect: () => open({ action: 'restartDaemon', daemon, label }),
   });
-  const listHostActions = ({ name, monitor, disks }: StorageHost): MenuAction[] => {
+  const listHostActions = ({ name, monitor, disks, removalRisk }: StorageHost): MenuAction[] => {
     // While Ceph does not respond, the status lists neither monitors nor disks.
     const mayHaveMonitor = monitor !== null || disks.length === 0;
     const restarts = [
       toRestart('monitor', `mon.${name}`, `the Ceph monitor of ${name}`),
       toRestart('manager', `mgr.${name}`, `the Ceph manager of ${name}`),
     ];
-    return [...(mayHaveMonitor ? restarts : []), { ...removal, onSelect: () => open({ action: 'removeHost', name }) }];
+    return [
+      ...(mayHaveMonitor ? restarts : []),
+      { ...toRemoval(removalRisk), onSelect: () => open({ action: 'removeHost', name }) },
+    ];
   };
   const renderHostMenu = (host: StorageHost) => (
     <ActionMenu name={`host ${host.name}`} actions={listHostActions(host)} />
@@ -102,7 +110,7 @@ export const StorageTables = ({ status: { state, hosts }, busyReason: disabledRe
     { label: 'Replace…', icon: Replace, disabledReason, onSelect: () => open({ action: 'add', replaces: disk }) },
     disk.state === 'removing'
       ? { label: 'Keep…', icon: Undo2, disabledReason, onSelect: () => open({ action: 'keepDisk', disk }) }
-      : { ...removal, onSelect: () => open({ action: 'removeDisk', disk }) },
+      : { ...toRemoval(disk.removalRisk), onSelect: () => open({ action: 'removeDisk', disk }) },
   ];
   const renderDiskMenu = (disk: HostDisk) => <ActionMenu name={`OSD ${disk.osd}`} actions={listDiskActions(disk)} />;
   const isEnabled = state === 'enabled';

@@ -2,7 +2,7 @@ import { roleAllows } from '@quorate/core/access/role-allows';
 import { type CreateImageInput, type ImageTask, imageKind } from '@quorate/core/api/images';
 import { Disc } from 'lucide-react';
 import { useEffect, useRef, useState } from 'react';
-import { FormSegmented, FormText } from '../../components/form/fields';
+import { FormCheckbox, FormSegmented, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
@@ -50,10 +50,13 @@ export const AddImageDialog = ({
   const [file, setFile] = useState<File | null>(null);
   const { form, control, values } = useApiForm({
     schema: imageKind.createSchema,
-    defaultValues: { source: 'file' as 'file' | 'url', url: '', checksum: '', name: '' },
-    toInput: ({ source, name, url, checksum }) => ({
+    defaultValues: { source: 'file' as 'file' | 'url', url: '', checksum: '', name: '', isRaw: false },
+    toInput: ({ source, name, url, checksum, isRaw }) => ({
       metadata: { name: qualify(name) },
-      spec: source === 'file' ? {} : { url: url.trim(), ...toChecksumField(checksum) },
+      spec: {
+        ...(source === 'url' && { url: url.trim(), ...toChecksumField(checksum) }),
+        ...(isRaw && { format: 'raw' as const }),
+      },
     }),
     fields: { sha256: 'checksum', sha512: 'checksum' },
     messages: {
@@ -74,7 +77,7 @@ export const AddImageDialog = ({
     run: (input: CreateImageInput, idempotency) => {
       if (upload === null) return api.images.create.mutate(input, idempotency);
       const resumeKey = `${upload.size} ${upload.lastModified} ${upload.name}`;
-      const request = { metadata: input.metadata, upload: { sizeBytes: upload.size, resumeKey } };
+      const request = { ...input, upload: { sizeBytes: upload.size, resumeKey } };
       return api.images.import.mutate(request, idempotency);
     },
     onSuccess: (task: ImageTask) => onStarted(task, upload),
@@ -132,6 +135,9 @@ export const AddImageDialog = ({
             isNameEdited.current = true;
           }}
         />
+        <FormCheckbox control={control} name="isRaw">
+          Set the format to raw, for a disk without a boot sector
+        </FormCheckbox>
       </fieldset>
     </FormDialog>
   );

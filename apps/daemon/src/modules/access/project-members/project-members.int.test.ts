@@ -41,13 +41,17 @@ const setTokenRole = (name: string, role: ProjectRole | null) =>
 it('limits a token to the current project roles of its parent', async () => {
   const parent = await createToken(ada);
   const child = await createToken(parent.actor());
+  const findMember = async () =>
+    (await replica.service.projectMembers.list('default', requestBy(ada).signal)).find(({ name }) => name === child.id);
   expect(child.actor()).toMatchObject(DEVELOPER);
   await setTokenRole(parent.id, 'viewer');
   expect(child.actor().projectRoles).toEqual({ default: 'viewer' });
   expect(await errorCodeOf(() => createToken(parent.actor()))).toBe('FORBIDDEN');
   expect(await errorCodeOf(() => createToken(parent.actor(), { role: 'viewer' }))).toBe('FORBIDDEN');
   expect(await errorCodeOf(() => setTokenRole(child.id, 'developer'))).toBe('CONFLICT');
+  expect(await findMember()).toMatchObject({ role: 'viewer' });
   await setTokenRole(parent.id, null);
+  expect(await findMember()).toBeUndefined();
   expect(child.actor().projectRoles).toEqual({});
 });
 

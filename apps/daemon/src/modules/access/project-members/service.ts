@@ -94,9 +94,14 @@ const listGrantees = ({ view, clock }: Deps): Grantee[] => {
       ({ userName: name, displayName, projectRoles }): Grantee => ({ kind: 'user', name, displayName, projectRoles }),
     ),
     ...groups.map(({ name, projectRoles }): Grantee => ({ kind: 'group', name, displayName: name, projectRoles })),
-    ...tokens.map(
-      ({ id, name, projectRoles }): Grantee => ({ kind: 'token', name: id, displayName: name, projectRoles }),
-    ),
+    ...tokens.map((token): Grantee => {
+      // A token has a granted role only as far as its creator still has that role.
+      const { projectRoles } = getTokenRoles(view, token, getAncestorTokens(view, token) ?? []);
+      const granted = Object.entries(projectRoles).filter(
+        ([name]) => getGrantedRole(token.projectRoles, name) !== null,
+      );
+      return { kind: 'token', name: token.id, displayName: token.name, projectRoles: Object.fromEntries(granted) };
+    }),
   ];
 };
 

@@ -64,7 +64,7 @@ export const previewMemberRemoval = (
   const work = boundWork.find(({ replica }) => replica === member.name);
   if (work !== undefined)
     consequences.push(
-      `The following work is assigned to ${member.name} and will not run until a replica with that name joins: ${describeBoundWork(work)}.`,
+      `The following work is assigned to ${member.name} and will not run until a host with that name joins: ${describeBoundWork(work)}.`,
     );
   return { member, ...preview, consequences };
 };

@@ -125,7 +125,7 @@ describe('a voter that stops responding', () => {
     });
     expect(status).toMatchObject({
       leaderId: null,
-      quorum: { hasQuorum: false, summary: 'cannot write: this replica cannot reach the other voters' },
+      quorum: { hasQuorum: false, summary: 'cannot write: this host cannot reach the other voters' },
     });
     expect(healthCheckCodes(status)[0]).toBe('NO_QUORUM');
   });
@@ -192,7 +192,7 @@ describe('the quorum', () => {
     const singleReplica = { members: [makeMember('a')], peerReports: new Map() };
     expect(buildStatus({ ...singleReplica, slow: new Set(['a']) }).quorum.hasQuorum).toBe(true);
     const status = buildStatus({ ...singleReplica, etcd: null });
-    expect(status.quorum.summary).toBe('cannot write: the etcd process of this replica is not responding');
+    expect(status.quorum.summary).toBe('cannot write: the etcd process of this host is not responding');
     expect(status.healthChecks.map(({ title }) => title)).toEqual([
       'The cluster cannot accept writes because etcd is not responding.',
       'etcd on n-a is not responding.',

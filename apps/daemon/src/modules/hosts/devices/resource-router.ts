@@ -4,13 +4,13 @@ import { type Device, deviceKind } from '@quorate/core/api/devices';
 import { t } from '../../../platform/rpc/init';
 import { FILTERED } from '../../resources/admission/route-rules';
 import { readVisibleVms } from '../../resources/admission/shared-resources';
-import { createResourceRoutes, type Viewer } from '../../resources/api/routes';
-import type { ResourceService } from '../../resources/api/service';
+import { createDeleteCheckRoute, createResourceRoutes, type Viewer } from '../../resources/api/routes';
+import type { DeleteCheck, ResourceService } from '../../resources/api/service';
 
 declare module '../../../platform/rpc/services' {
   interface ApiServices {
     /** The hosts module provides this service, because it asks the hosts about their hardware. */
-    readonly devices: ResourceService<typeof deviceKind>;
+    readonly devices: ResourceService<typeof deviceKind> & DeleteCheck;
   }
 }
 
@@ -32,6 +32,7 @@ const prepareRedact = async (viewer: Viewer, signal: AbortSignal) => {
 };
 
 /** Only administrators may change devices, because a device gives a guest direct access to a host's hardware. */
-export const devicesRouter = t.router(
-  createResourceRoutes(deviceKind, { tag: 'devices', role: 'admin', rules: { list: FILTERED }, prepareRedact }),
-);
+export const devicesRouter = t.router({
+  ...createResourceRoutes(deviceKind, { tag: 'devices', role: 'admin', rules: { list: FILTERED }, prepareRedact }),
+  checkDelete: createDeleteCheckRoute(deviceKind, { tag: 'devices' }, ({ devices }) => devices),
+});

@@ -167,7 +167,7 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
       await requireConsent(mutation, { consequences: await checkHardware(change, signal) });
       return { record: fields, compares: [...allocationGuard.compares, ...granted], then: allocationGuard.then };
     },
-    planDelete: async ({ name }, { signal }) => {
+    requireUnused: async (name, signal) => {
       const inventory = await vms.inventory(signal);
       requireUnreserved(`delete device ${name}`, listReservations(inventory.vms, name));
       requireReadableVms(`delete device ${name}`, inventory);

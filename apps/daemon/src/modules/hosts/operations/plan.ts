@@ -12,28 +12,34 @@ import type { OperationsDeps } from './deps';
 import { listPendingRecoveries } from './external-ceph';
 import { planUpgrade } from './upgrade';
 
-/** Lists the VMs that keep a host in use. A drain leaves stopped VMs where they are, because a copy would gain nothing. */
-export const planDrain = async (
-  deps: OperationsDeps,
-  { name, node }: ClusterHost,
-  signal: AbortSignal,
-): Promise<DrainedVm[]> =>
-  node === null ? [] : (await deps.nodes.planDrain(name, signal)).vms.filter((vm) => vm.isRunning || vm.isBusy);
+/** A drain leaves stopped VMs where they are, because a copy would gain nothing. */
+const keepsHostInUse = ({ isRunning, isBusy }: DrainedVm): boolean => isRunning || isBusy;
+
+const planAllVms = async (deps: OperationsDeps, { name, node }: ClusterHost, signal: AbortSignal) =>
+  node === null ? [] : (await deps.nodes.planDrain(name, signal)).vms;
+
+/** Lists the VMs that keep a host in use. */
+export const planDrain = async (deps: OperationsDeps, host: ClusterHost, signal: AbortSignal): Promise<DrainedVm[]> =>
+  (await planAllVms(deps, host, signal)).filter(keepsHostInUse);
 
 /** Checks whether a host can be taken out of service now. Throws the errors of etcd reads. */
 export const checkHost = async (
   deps: OperationsDeps,
   host: ClusterHost,
   signal: AbortSignal,
-): Promise<HostSafety & { readonly drain: DrainedVm[] }> => {
+): Promise<HostSafety & { readonly drain: DrainedVm[]; readonly stopped: DrainedVm[] }> => {
   const { duties, observer } = deps;
-  const [quorum, nodes, drain, vms, pools] = await Promise.all([
+  const [quorum, nodes, planned, vms, pools] = await Promise.all([
     host.member && duties.checkRestart({ id: host.member.id, wait: 2_000 }, signal),
     deps.listNodes(signal),
-    planDrain(deps, host, signal),
+    planAllVms(deps, host, signal),
     createVmsStore(deps.resources).read(signal),
     deps.listPools(signal),
   ]);
+  const drain = planned.filter(keepsHostInUse);
+  const stopped = planned
+    .filter((vm) => !keepsHostInUse(vm))
+    .map((vm): DrainedVm => ({ ...vm, to: null, method: 'stay', reason: 'it is not running' }));
   const shared = new Set(pools.filter(({ isShared }) => isShared).map(({ place }) => place.name));
   const inCeph = new Set(pools.filter(({ ceph }) => ceph !== undefined).map(({ place }) => place.name));
   const running = vms
@@ -60,7 +66,7 @@ export const checkHost = async (
     vms: running,
   };
   const { blockers, losesQuorum } = evaluateHostSafety(view);
-  return { blockers: [...blockers, ...storageBlockers], losesQuorum, drain };
+  return { blockers: [...blockers, ...storageBlockers], losesQuorum, drain, stopped };
 };
 
 /**
@@ -105,7 +111,7 @@ export const planOperation = async (
     const warnings = observed?.report ? findHostWarnings(observed.report.disks) : [];
     const common = { name: host.name, skipReason: null, blockers: [], warnings, losesQuorum: false, vms: [], updates };
     if (problem === null) {
-      const { drain, ...safety } = await checkHost(deps, host, signal);
+      const { drain, stopped, ...safety } = await checkHost(deps, host, signal);
       const isStranded = host.node?.state === 'maintenance' && drain.some(({ method }) => method === 'stop');
       const stranded =
         'The host is in maintenance, so a stopped VM could not start there again. End the maintenance first.';
@@ -113,7 +119,7 @@ export const planOperation = async (
         ...common,
         ...safety,
         blockers: [...safety.blockers, ...(isStranded ? [stranded] : [])],
-        vms: drain,
+        vms: [...drain, ...stopped],
       });
     } else if (name === undefined) hosts.push({ ...common, skipReason: problem });
     else hosts.push({ ...common, blockers: [`Quorate cannot ${kind} ${host.name}: ${problem}.`] });

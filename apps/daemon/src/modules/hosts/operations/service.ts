@@ -1,5 +1,7 @@
 /** Plans and starts the maintenance, the reboot, the update and the upgrade of hosts. See ../DESIGN.md. */
+import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { findPlanRejection } from '@quorate/core/api/host-operation-plan';
 import {
   HOST_STEPS,
   type HostOperationKind,
@@ -117,8 +119,7 @@ const prepareOperation = async (
     (host) => ({ name: host.name, state: host.skipReason === null ? 'pending' : 'skipped' }) as const,
   );
   const first = toNextHost({ kind, hosts });
-  if (first === null)
-    throw new AppError('HOST_NOT_MANAGED', { message: `no host can be updated: ${plan.hosts[0]?.skipReason}` });
+  assert(first !== null, 'a plan that is not rejected has a host');
   const installedOn = plan.hosts.flatMap((host) => (host.skipReason || needsApt(host, version) ? [] : host.name));
   return {
     title: nameHostOperation(plan),
@@ -131,15 +132,11 @@ const prepareOperation = async (
   };
 };
 
-const requireStartable = ({ kind, version, hosts }: HostOperationPlan, input: StartHostOperationInput) => {
+const requireStartable = (plan: HostOperationPlan, input: StartHostOperationInput) => {
+  const { version, hosts } = plan;
   const { confirmed, allowQuorumLoss } = input;
-  const blocked = hosts.find(({ blockers }) => blockers.length > 0);
-  if (blocked !== undefined)
-    throw new AppError('NOT_SAFE', {
-      message: `${kind === 'upgrade' ? 'the upgrade cannot start' : `${blocked.name} cannot be taken out of service`}. ${blocked.blockers.join(' ')}`,
-      hint: 'Fix the cause, and retry. Nothing was changed.',
-      data: { reasons: blocked.blockers },
-    });
+  const rejection = findPlanRejection(plan);
+  if (rejection !== null) throw rejection;
   if (input.version !== version)
     throw new AppError('CONFIRMATION_REQUIRED', {
       message: `the request names ${input.version ?? 'no version'}, but the plan installs ${version ?? 'no version'}`,

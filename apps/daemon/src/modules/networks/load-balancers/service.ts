@@ -1,11 +1,12 @@
 /** The load balancer service: the API operations, the health check and the metrics. See DESIGN.md. */
+
 import type { NodeLinks } from '@quorate/agent/client/links';
-import type { loadBalancerKind } from '@quorate/core/api/load-balancers';
+import type { loadBalancerKind, PlanBackendsInput } from '@quorate/core/api/load-balancers';
 import { networkKind } from '@quorate/core/api/networks';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { PublishedFacts } from '@quorate/core/health/catalog';
-import type { LoadBalancerSpec } from '@quorate/core/networks/load-balancer';
+import { type LoadBalancerSpec, planBackends } from '@quorate/core/networks/load-balancer';
 import type { NetworkPlan } from '@quorate/core/networks/network';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import type { Condition, Metadata } from '@quorate/core/resources/metadata';
@@ -87,25 +88,36 @@ export const startLoadBalancersService = (context: Context, deps: Deps) => {
   const pause = { until: observer.changes, unless: () => store.cache.all().length > 0 };
   runLoop({ name: 'load-balancers', everyMs: MONITOR_INTERVAL_MS, pause, signal: context.signal, logger, run });
 
+  const resourceApi = createResourceService(context, loadBalancerResource, {
+    maxCount: MAX_LOAD_BALANCERS,
+    getAuditedSpec: ({ spec, address }) => ({ ...spec, address }),
+    planSave: createSavePlanner(context, deps),
+    prepareDescribe: async (balancers, signal, operation) => {
+      const awaited = operation === 'get' ? balancers.map(({ metadata }) => metadata) : [];
+      const [getEnforcement] = await Promise.all([
+        deps.enforcement.prepareStatus('balancer', awaited, signal),
+        vms.read(signal),
+      ]);
+      return (balancer) => {
+        const { condition, observedGeneration } = getEnforcement(balancer.metadata);
+        const conditions = [condition, ...store.cache.status(balancer.name).conditions];
+        return { status: { ...describe(balancer), conditions, observedGeneration } };
+      };
+    },
+    subscribe: (listener) => deps.enforcement.subscribe('balancer', listener),
+  });
   return {
-    api: createResourceService(context, loadBalancerResource, {
-      maxCount: MAX_LOAD_BALANCERS,
-      getAuditedSpec: ({ spec, address }) => ({ ...spec, address }),
-      planSave: createSavePlanner(context, deps),
-      prepareDescribe: async (balancers, signal, operation) => {
-        const awaited = operation === 'get' ? balancers.map(({ metadata }) => metadata) : [];
-        const [getEnforcement] = await Promise.all([
-          deps.enforcement.prepareStatus('balancer', awaited, signal),
-          vms.read(signal),
-        ]);
-        return (balancer) => {
-          const { condition, observedGeneration } = getEnforcement(balancer.metadata);
-          const conditions = [condition, ...store.cache.status(balancer.name).conditions];
-          return { status: { ...describe(balancer), conditions, observedGeneration } };
-        };
+    api: {
+      ...resourceApi,
+      /** `network` is a full name. Throws `NOT_FOUND`, or `INVALID_INPUT` for a bridge network. */
+      planBackends: async ({ network, selector }: PlanBackendsInput, signal: AbortSignal) => {
+        const networks = await deps.listNetworks(signal);
+        const project = networks.find(({ name }) => name === network)?.project;
+        if (project === undefined) throw notFoundError(networkKind, network);
+        requireOverlay(networks, network, project);
+        return planBackends({ project, network, selector }, (await vms.read(signal)).all());
       },
-      subscribe: (listener) => deps.enforcement.subscribe('balancer', listener),
-    }),
+    },
     metricsText: () =>
       renderLoadBalancerMetrics(store.cache.all().map((balancer) => ({ name: balancer.name, ...describe(balancer) }))),
   };

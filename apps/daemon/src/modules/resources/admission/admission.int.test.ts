@@ -183,6 +183,7 @@ describe('the deletion of a project', () => {
     const compares = await requireEmpty(resources, 'shop', signal);
     await createVm(replica, 'web');
     expect((await commit(resources, { compares, then: createProjectsStore(resources).remove('shop') })).ok).toBe(false);
+    await expect(replica.projects.checkDelete('shop', signal)).rejects.toThrow('still contains VMs (web.shop)');
     await expect(replica.projects.delete({ name: 'shop' }, request())).rejects.toThrow('still contains VMs (web.shop)');
   });
 });

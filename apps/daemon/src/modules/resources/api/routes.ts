@@ -19,11 +19,11 @@ import type { TRPCMutationProcedure, TRPCQueryProcedure, TRPCSubscriptionProcedu
 import type * as z from 'zod';
 import type { Actor } from '../../../platform/rpc/actor';
 import type { ProcedureMeta, ProjectCall, RestMeta, RestTag } from '../../../platform/rpc/init';
-import { toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
+import { adminProcedure, toMutationContext, viewerProcedure } from '../../../platform/rpc/procedures';
 import { NEW_NAME } from '../../../platform/rpc/project-access';
 import { streamUntil } from '../../../platform/rpc/stream';
 import { BY_NAME, FILTERED } from '../admission/route-rules';
-import type { ResourceService } from './service';
+import type { DeleteCheck, ResourceService } from './service';
 import { notFoundError } from './writer';
 
 /** The parts of a procedure's context that decide what a caller sees. */
@@ -81,6 +81,29 @@ export const createResourceRoutes = <Kind extends ResourceKind>(
   options: NoInfer<RouteOptions<z.output<Kind['resourceSchema']>>>,
 ): ResourceRoutes<Kind> =>
   buildRoutes(kind, options as unknown as RouteOptions<AnyResource>) as unknown as ResourceRoutes<Kind>;
+
+/** Creates the query with which a client learns, before it asks the user, whether `delete` would be rejected. */
+export const createDeleteCheckRoute = (
+  kind: ResourceKind,
+  { tag, project = 'cluster-only' }: Pick<RestMeta, 'tag'> & Pick<ProcedureMeta, 'project'>,
+  getService: (services: Viewer['services']) => DeleteCheck,
+) =>
+  adminProcedure
+    .meta({
+      project,
+      rest: {
+        method: 'GET',
+        path: `/v1/${kind.plural}/{name}/delete-check`,
+        tag,
+        summary: `Fail as the deletion of the ${kind.noun} would fail now, without deleting it`,
+      },
+    })
+    .input(kind.namedSchema)
+    .output(DeletedResourceSchema)
+    .query(async ({ ctx, input: { name }, signal = ctx.closing }) => {
+      await getService(ctx.services).checkDelete(name, signal);
+      return { name };
+    });
 
 const buildRoutes = (kind: ResourceKind, options: RouteOptions<AnyResource>) => {
   const { tag, role = 'operator', updateMethod = 'PUT', rules = {} } = options;

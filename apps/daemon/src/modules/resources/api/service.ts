@@ -15,7 +15,7 @@ import {
   type ResourceRecord,
   toResource,
 } from '../../../platform/resources/resource-store';
-import type { AuditedMutationContext, Txn } from '../../../platform/store/txn';
+import { type AuditedMutationContext, joinTxns, type Txn } from '../../../platform/store/txn';
 import {
   createResourceWriter,
   type NewRecord,
@@ -53,6 +53,12 @@ export type ResourceService<Kind extends ResourceKind> = BasicResourceService<Ki
   readonly create: Mutation<Kind['createSchema'], z.output<Kind['savedSchema']>>;
   readonly update: Mutation<Kind['updateSchema'], z.output<Kind['savedSchema']>>;
   readonly delete: Mutation<Kind['deleteSchema'], { readonly name: string }>;
+};
+
+/** The part of a service whose resources cannot be deleted while they are in use. */
+export type DeleteCheck = {
+  /** Throws what `delete` would throw now, such as `IN_USE`, and changes nothing. */
+  readonly checkDelete: (name: string, signal: AbortSignal) => Promise<void>;
 };
 
 type CommonStatus = AnyResource['status'];
@@ -161,6 +167,8 @@ export type SpecChange<Kind extends ResourceKind, R> = {
 type ServiceOptions<Kind extends ResourceKind, R> = BasicServiceOptions<Kind, R> & {
   /** Validates a change, and returns the record. It is required if the record has more fields than `fields`. */
   readonly planSave?: (change: SpecChange<Kind, R>, mutation: AuditedMutationContext) => MaybePromise<RecordWrite<R>>;
+  /** Throws if the resource is in use, and changes nothing. Returns what keeps that valid in the deletion's transaction. */
+  readonly requireUnused?: (name: string, signal: AbortSignal) => Promise<Partial<Txn>>;
   /** Validates a deletion, and returns the rest of its transaction. `current` is null if the record is unreadable. */
   readonly planDelete?: (
     deletion: { readonly name: string; readonly current: Resource<R> | null },
@@ -179,7 +187,7 @@ export const createResourceService = <
   context: WriterContext,
   definition: Definition<Kind, R, Report, Index>,
   options: NoInfer<ServiceOptions<Kind, R>>,
-): ResourceService<Kind> => {
+): ResourceService<Kind> & DeleteCheck => {
   const { service, writer } = createBasicResourceService(context, definition, options);
   const planSave = (fields: object, current: Resource<R> | null, mutation: AuditedMutationContext) =>
     options.planSave?.({ fields: fields as SpecRecord<Kind>, current }, mutation) ?? { record: fields as R };
@@ -199,6 +207,12 @@ export const createResourceService = <
       return getSaved(await writer.update(input, mutation, plan), mutation.signal);
     },
     delete: (input, mutation) =>
-      writer.delete(input, mutation, (current) => options.planDelete?.({ name: input.name, current }, mutation) ?? {}),
+      writer.delete(input, mutation, async (current) =>
+        joinTxns(
+          (await options.requireUnused?.(input.name, mutation.signal)) ?? {},
+          (await options.planDelete?.({ name: input.name, current }, mutation)) ?? {},
+        ),
+      ),
+    checkDelete: (name, signal) => writer.checkDelete(name, signal, () => options.requireUnused?.(name, signal)),
   };
 };

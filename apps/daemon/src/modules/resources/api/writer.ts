@@ -229,8 +229,7 @@ export const createResourceWriter = <R extends ResourceRecord, Report, Index ext
       const requestId = idempotency.seed(`delete ${kind.noun} ${name}`).toString('hex', 0, 8);
       let mayBeApplied = idempotency.isRetry;
       const planDeletion = async (current: Resource<R> | null, { isUnreadable }: { isUnreadable: boolean }) => {
-        if (!isUnreadable && (await findBuiltIn(name, signal)))
-          throw new AppError('INVALID_INPUT', { message: `${kind.noun} ${name} is built in and cannot be deleted` });
+        if (!isUnreadable) await steps.requireNotBuiltIn(name, signal);
         if (current === null && !isUnreadable) {
           if (!mayBeApplied) throw notFoundError(kind, name);
           audit.change({ after: null });
@@ -251,6 +250,7 @@ export const createResourceWriter = <R extends ResourceRecord, Report, Index ext
       await modify(name, planDeletion, { signal, acceptsUnreadable });
       return { name };
     },
+    checkDelete: steps.checkDelete,
   };
 };
 export type ResourceWriter<R extends ResourceRecord> = ReturnType<typeof createResourceWriter<R, unknown, never>>;
@@ -275,9 +275,24 @@ const createSteps = <R extends ResourceRecord, Report, Index extends string>(
   const requireBytes = async (project: string, growthBytes: number, signal: AbortSignal): Promise<void> => {
     if (kind.scope === 'project') await requireRecordBytes(resources, { project, growthBytes }, signal);
   };
+  const requireNotBuiltIn = async (name: string, signal: AbortSignal): Promise<void> => {
+    if (await findBuiltIn(name, signal))
+      throw new AppError('INVALID_INPUT', { message: `${kind.noun} ${name} is built in and cannot be deleted` });
+  };
   const { modify } = store;
   return {
     modify,
+    requireNotBuiltIn,
+    /** Throws what `delete` would throw now, and changes nothing. `check` is the validation in the plan of `delete`. */
+    checkDelete: async (name: string, signal: AbortSignal, check: (current: Resource<R> | null) => unknown) => {
+      const cache = await store.read(signal);
+      const current = cache.get(name) ?? null;
+      if (!cache.unreadable().includes(name)) {
+        await requireNotBuiltIn(name, signal);
+        if (current === null) throw notFoundError(kind, name);
+      }
+      await check(current);
+    },
     toAudited,
     findBuiltIn,
     /** Returns the comparisons that fail if the project is changed or deleted before the write. */

@@ -61,9 +61,10 @@ const READINESS = {
   ready: { status: 'true', reason: 'Imported', message: '' },
   deleting: { status: 'false', reason: 'Deleting', message: 'The deletion has not completed.' },
 } as const;
-const BUILT_IN = { status: 'true', reason: 'BuiltIn', message: '', since: new Date(0).toISOString() } as const;
+const BUILT_IN = { status: 'true', reason: 'BuiltIn', message: '' } as const;
 
 export const createImages = (deps: PoolsDeps, uploads?: RedundancyGuard) => {
+  const startedAt = new Date(deps.clock.now()).toISOString();
   const { service, writer } = createBasicResourceService(deps, imageResource, {
     maxCount: MAX_IMAGES,
     listBuiltIn: () => [getTinyImageRecord()],
@@ -85,7 +86,11 @@ export const createImages = (deps: PoolsDeps, uploads?: RedundancyGuard) => {
           jobId: value.phase === 'ready' ? null : value.jobId,
           observedGeneration: generation,
           conditions: [
-            { type: 'Ready', ...(createdAt === null ? BUILT_IN : { ...READINESS[value.phase], since: createdAt }) },
+            {
+              type: 'Ready',
+              ...(createdAt === null ? BUILT_IN : READINESS[value.phase]),
+              since: createdAt ?? startedAt,
+            },
             ...(uploads?.describe(value) ?? []),
           ],
         },

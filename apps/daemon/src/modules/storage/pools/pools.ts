@@ -140,6 +140,11 @@ export const createPools = (deps: PoolsDeps) => {
     /** Deletes a pool and keeps its directory. Throws `NOT_FOUND`, `CONFIRMATION_REQUIRED` or `IN_USE`. */
     delete: (input: DeletePoolInput, mutation: AuditedMutationContext): Promise<{ name: string }> =>
       remove(writeDeps, input, mutation),
+    checkDelete: (name: string, signal: AbortSignal): Promise<void> =>
+      writer.checkDelete(name, signal, (current) => {
+        requireReadable(poolKind, name, current);
+        return requireUnused(deps, { name, nodes: null }, signal);
+      }),
     /** Enqueues a scan of the pool. Throws `NOT_FOUND`. */
     scan: async (name: string, { actor, audit, idempotency, signal }: AuditedMutationContext): Promise<PoolTask> => {
       await findPool(deps, name, signal);

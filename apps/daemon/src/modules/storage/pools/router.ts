@@ -9,7 +9,7 @@ import {
 } from '../../../platform/rpc/procedures';
 import { FILTERED } from '../../resources/admission/route-rules';
 import { prepareRedactPool } from '../../resources/admission/shared-resources';
-import { createResourceRoutes } from '../../resources/api/routes';
+import { createDeleteCheckRoute, createResourceRoutes } from '../../resources/api/routes';
 import type { PoolsService } from './service';
 
 declare module '../../../platform/rpc/services' {
@@ -46,6 +46,8 @@ export const poolsRouter = t.router({
     .input(poolKind.namedSchema)
     .output(PoolVolumesSchema)
     .query(({ ctx, input, signal }) => ctx.services.pools.volumes(input.name, signal ?? ctx.closing)),
+
+  checkDelete: createDeleteCheckRoute(poolKind, { tag: rest.tag }, ({ pools }) => pools),
 
   delete: adminProcedure
     .meta({

@@ -90,18 +90,23 @@ export const addStorageDisks = (deps: RequestDeps, input: AddStorageDisksInput, 
     if (record === null) throw notEnabledError();
     if (record.setUp !== null)
       throw new AppError('STORAGE_NOT_ENABLED', { message: 'the set-up of replicated storage has not finished' });
-    const state = observation?.ceph?.state;
-    if (state === undefined) throw unavailableError();
-    const old = input.replaces === undefined ? null : findOsd(state, input.replaces);
     const checked = await planStorage(deps, { disks: input.disks, observation }, signal);
     requirePassed(checked.plan, input.acceptWarnings);
-    const risk = old && findRemovalRisk(state, { uuids: [old.uuid], added: checked.plan.disks });
-    if (risk)
-      throw new AppError('STORAGE_AT_RISK', {
-        message: `OSD ${input.replaces} cannot be replaced with these disks, because ${risk}`,
-        hint: 'Nothing was changed. Select a disk of at least the same size, in the same host or in a new one.',
-      });
+    const old = input.replaces === undefined ? null : requireReplaceable(observation, input.replaces, checked.plan);
     return { record, disks: withAddresses(input.disks, checked), replaces: old?.uuid ?? null };
+  });
+};
+
+/** Returns the OSD that the disks of the plan can replace. Throws `NOT_FOUND` or `STORAGE_AT_RISK`. */
+export const requireReplaceable = (observation: Observation | null, osd: number, { disks }: StoragePlan): Osd => {
+  const state = observation?.ceph?.state;
+  if (state === undefined) throw unavailableError();
+  const old = findOsd(state, osd);
+  const risk = findRemovalRisk(state, { uuids: [old.uuid], added: disks });
+  if (risk === null) return old;
+  throw new AppError('STORAGE_AT_RISK', {
+    message: `OSD ${osd} cannot be replaced with these disks, because ${risk}`,
+    hint: 'Nothing was changed. Select a disk of at least the same size, in the same host or in a new one.',
   });
 };
 

@@ -1,9 +1,11 @@
 /** Runs a Ceph cluster on the hosts' own disks. See DESIGN.md. */
+
 import type { PlanStorageInput, StoragePlan } from '@quorate/core/api/storage';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { listBlockingChecks } from '@quorate/core/plans/check';
 import type { CephChange, CephState } from '@quorate/core/storage/ceph';
 import { getMajorVersion } from '@quorate/core/storage/release';
-import { findHostRemovalRisk, findRemovalRisk } from '@quorate/core/storage/removal';
+import { findHostRemovalRisk, findRemovalRisk, requireNoRisk } from '@quorate/core/storage/removal';
 import type { StorageStatus } from '@quorate/core/storage/schemas';
 import { findStorageProblems, NO_STORAGE_PROBLEMS } from '@quorate/core/storage/status';
 import type { ReplicatedPool } from '@quorate/core/storage/stop';
@@ -32,7 +34,7 @@ import { type CephObserver, changeCeph, createObserver, readCeph } from './obser
 import { planStorage } from './plan';
 import { findStoragePool } from './pool';
 import { createReconciler } from './reconciler';
-import { addStorageDisks, enableStorage, findOsd } from './requests';
+import { addStorageDisks, enableStorage, findOsd, requireReplaceable } from './requests';
 import { createRestartCollector, restartDaemon } from './restarts';
 import { defineRotateKeys } from './rotate-keys';
 import { describeStorage, findPoolProblems, toCephView } from './status';
@@ -185,8 +187,14 @@ const createApi = (deps: StorageDeps, { observer, wake }: { readonly observer: C
   };
   return {
     status,
-    plan: async (input: PlanStorageInput, signal: AbortSignal): Promise<StoragePlan> =>
-      (await planStorage(deps, { ...input, observation: await observer.readRecent(signal) }, signal)).plan,
+    plan: async (input: PlanStorageInput, signal: AbortSignal): Promise<StoragePlan> => {
+      const observation = await observer.readRecent(signal);
+      const { plan } = await planStorage(deps, { ...input, observation }, signal);
+      // Failed checks explain more than the lack of space that follows from them.
+      if (input.replaces !== undefined && listBlockingChecks(plan.checks, true).length === 0)
+        requireReplaceable(observation, input.replaces, plan);
+      return plan;
+    },
     enable: enableStorage.bind(null, requestDeps),
     addDisks: addStorageDisks.bind(null, requestDeps),
     /** Starts the removal, which the leader finishes. Throws `NOT_FOUND` or `STORAGE_AT_RISK`. */
@@ -244,9 +252,4 @@ const createApi = (deps: StorageDeps, { observer, wake }: { readonly observer: C
       return status(signal);
     },
   };
-};
-
-const requireNoRisk = (subject: string, risk: string | null): void => {
-  if (risk !== null)
-    throw new AppError('STORAGE_AT_RISK', { message: `${subject} cannot be removed, because ${risk}` });
 };
