@@ -14,6 +14,7 @@ import { describePartitionedTolerance, evaluateTolerance } from '../features/ove
 import { useSafety } from '../lib/compute-queries';
 import { capitalize } from '../lib/format';
 import { navigate } from '../lib/navigate';
+import { pageLink } from '../lib/page-link';
 import { useProject } from '../lib/project-context';
 import { Button } from '../ui/button';
 import { DataTable } from '../ui/data-table';
@@ -51,19 +52,19 @@ export const HostsTable = () => {
   const actions = (
     <>
       {listed.size < rows.length && (
-        <PageLink href="/hosts" className={SMALL_LINK_CLASSES}>
+        <PageLink href={pageLink('/hosts')} className={SMALL_LINK_CLASSES}>
           All {rows.length} hosts
         </PageLink>
       )}
       <BrowseLatestLink />
-      <PageLink href="/control-plane" className={SMALL_LINK_CLASSES}>
+      <PageLink href={pageLink('/control-plane')} className={SMALL_LINK_CLASSES}>
         Control plane
       </PageLink>
       <Button
         size="small"
         icon={Plus}
         disabledReason={disabledReasonFor('admission')}
-        onClick={() => navigate('/add-host')}
+        onClick={() => navigate(pageLink('/add-host'))}
       >
         Add host
       </Button>

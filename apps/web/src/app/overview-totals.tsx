@@ -12,6 +12,7 @@ import { useTRPC } from '../lib/api-context';
 import { useHostLoad, useSafety } from '../lib/compute-queries';
 import { formatBytes, formatCount } from '../lib/format';
 import { useLive } from '../lib/live/live-context';
+import { pageLink } from '../lib/page-link';
 import { useProjectOptions } from '../lib/project-context';
 import { LIVE } from '../lib/query-options';
 import { ProgressBar } from '../ui/progress-bar';
@@ -57,18 +58,22 @@ export const Totals = () => {
         <Tile
           icon={Archive}
           name="Backups"
-          href={vms?.withoutBackup ? '/backups?tab=policies&without=verified-backup' : '/backups'}
+          href={
+            vms?.withoutBackup
+              ? pageLink('/backups', { tab: 'policies', without: 'verified-backup' })
+              : pageLink('/backups')
+          }
           value={vms && `${formatCount(vms.total - vms.withoutBackup)} of ${formatCount(vms.total)} VMs`}
         >
           <span title="VMs that need no backup count as verified.">verified in the last {RECENT_BACKUP_DAYS} days</span>
         </Tile>
-        <UsageTile icon={Cpu} name="CPUs" href="/hosts" percent={cpuPercent}>
+        <UsageTile icon={Cpu} name="CPUs" href={pageLink('/hosts')} percent={cpuPercent}>
           {summary && describeAllocation(summary.cpus, formatCount)}
         </UsageTile>
-        <UsageTile icon={MemoryStick} name="Memory" href="/hosts" percent={memoryPercent}>
+        <UsageTile icon={MemoryStick} name="Memory" href={pageLink('/hosts')} percent={memoryPercent}>
           {summary && describeAllocation(summary.memoryBytes, formatBytes)}
         </UsageTile>
-        <UsageTile icon={HardDrive} name="Storage" href="/storage" percent={storagePercent}>
+        <UsageTile icon={HardDrive} name="Storage" href={pageLink('/storage')} percent={storagePercent}>
           {storage && describeStorage(storage)}
         </UsageTile>
       </ul>
@@ -85,7 +90,7 @@ const averageBySize = (hosts: readonly (readonly [percent: number | null, size: 
 
 const VmsTile = ({ summary }: { readonly summary: VmSummary | undefined }) => (
   <li className="col-span-2 flex min-w-0 flex-col gap-0.5 bg-surface px-4 py-2 md:max-xl:col-span-4">
-    <PageLink href="/vms" className="flex flex-col gap-0.5 self-start rounded-sm hover:underline">
+    <PageLink href={pageLink('/vms')} className="flex flex-col gap-0.5 self-start rounded-sm hover:underline">
       <TileHeading icon={Monitor} name="VMs" value={summary && `${formatCount(summary.total)} total`} />
     </PageLink>
     <span className="flex min-h-6 flex-wrap items-center gap-x-3 text-xs">
@@ -94,7 +99,11 @@ const VmsTile = ({ summary }: { readonly summary: VmSummary | undefined }) => (
         const { label, tone } = VM_STATE_DISPLAY[state];
         return (
           count > 0 && (
-            <PageLink key={state} href={`/vms?state=${state}`} className="flex min-h-6 rounded-sm hover:underline">
+            <PageLink
+              key={state}
+              href={pageLink('/vms', { state })}
+              className="flex min-h-6 rounded-sm hover:underline"
+            >
               <StatusLabel tone={tone}>
                 {formatCount(count)} {label}
               </StatusLabel>

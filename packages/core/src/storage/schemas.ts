@@ -1,5 +1,7 @@
 /** The status of the replicated storage, and the parts of a plan for new disks. */
+
 import * as z from 'zod';
+import { StepsSchema } from '../steps/step-schema';
 
 export const CephReleaseSchema = z.object({
   version: z.string().describe('Such as "18.2.7". If the hosts differ, this is the oldest version.'),
@@ -52,7 +54,12 @@ export const StorageStatusSchema = z.object({
       'While `rebalancing`, all data has three copies. While `degraded`, VMs work, but another failure may stop them. While `stalled`, VMs wait for their disks or a host cannot reach the pool. Null unless Ceph exists.',
     ),
   problems: z.array(
-    z.object({ severity: z.enum(['info', 'warning', 'critical']), message: z.string(), remedy: z.string() }),
+    z.object({
+      severity: z.enum(['info', 'warning', 'critical']),
+      message: z.string(),
+      remedy: z.string(),
+      steps: StepsSchema,
+    }),
   ),
   needsKeyRotation: z.boolean().optional().describe('True if the task `storage.rotate-keys` should be started.'),
   isFull: z.boolean().optional().describe('True if Ceph has stopped writes, because the pool is full.'),

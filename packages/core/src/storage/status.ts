@@ -68,10 +68,11 @@ const STALE: StorageStatus['problems'][number] = {
 
 /** Returns the failing checks as the status lists them. */
 export const describeProblems = (facts: ReplicatedStorageFacts): StorageStatus['problems'] =>
-  evaluatePublished(facts).map(({ severity, title, impact, evidence, remedy }) => ({
+  evaluatePublished(facts).map(({ severity, title, impact, evidence, remedy, steps }) => ({
     severity,
     message: `${title.slice(0, -1)}: ${evidence}. ${impact}`,
     remedy,
+    ...(steps && { steps }),
   }));
 
 /** Describes a Ceph cluster that exists. The health is never `healthy` unless Ceph has current data to show it. */

@@ -16,6 +16,7 @@ import { OVERLAY_MTU } from '@quorate/core/networks/network-state';
 import { isCorroborated } from '@quorate/core/nodes/node-trust';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName } from '@quorate/core/resources/names';
+import { advice, step } from '@quorate/core/steps/advice';
 import { getNetworkSpec } from '../resources/definitions/network';
 import type { ReportingNode } from './topology';
 
@@ -127,7 +128,7 @@ const requireUsableName = ({ name, project, type }: NetworkRequest, others: read
   if (type === 'bridge' && project !== DEFAULT_PROJECT)
     throw new AppError('INVALID_INPUT', {
       message: `a bridge network belongs to the cluster, and cannot be created in project ${project}`,
-      hint: 'Create the network with "--project default", and allow it for the project with "quorate project set".',
+      hint: advice`Create the network with "--project default", and allow it for the project with ${step('edit-project')}.`,
     });
   const other = others.find((network) => getLocalName(network.name) === getLocalName(name));
   if (other !== undefined)

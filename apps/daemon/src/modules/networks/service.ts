@@ -14,6 +14,7 @@ import { networkCalls } from '@quorate/core/networks/network-calls';
 import type { NodeBridges } from '@quorate/core/networks/nic-options';
 import { DEFAULT_PROJECT, getLabelFields } from '@quorate/core/resources/metadata';
 import { resolveNetworkName } from '@quorate/core/resources/references';
+import { advice, step } from '@quorate/core/steps/advice';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../platform/context';
 import type { Txn } from '../../platform/store/txn';
@@ -248,8 +249,8 @@ const unreadableError = (name: string): AppError =>
   new AppError('RECORD_UNREADABLE', {
     message: `the record of network ${name} cannot be read`,
     hint: isDefaultNetwork(name)
-      ? `Reset the network with "quorate network delete ${name}", and then set its rules again. Its VMs stay attached, and have no deny rules in between.`
-      : `Remove its NICs and load balancers, run "quorate network delete ${name}", and create the network again.`,
+      ? advice`Reset the network with ${step('delete-network', name)}, and then set its rules again. Its VMs stay attached, and have no deny rules in between.`
+      : advice`Remove its NICs and load balancers, run ${step('delete-network', name)}, and create the network again.`,
     data: { name },
   });
 

@@ -14,6 +14,7 @@ import { useOperations } from '../../components/tasks/task-queries';
 import { useTRPC } from '../../lib/api-context';
 import { capitalizeSentence } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { Button } from '../../ui/button';
 import { ProgressBar } from '../../ui/progress-bar';
 import { Skeleton } from '../../ui/skeleton';
@@ -52,7 +53,7 @@ const ConnectLanDialog = ({ onClose }: { readonly onClose: () => void }) => {
         verb="View hosts"
         cancelLabel="Close"
         variant="primary"
-        action={() => navigate('/hosts')}
+        action={() => navigate(pageLink('/hosts'))}
         onClose={onClose}
       >
         {task ? <TaskCard task={task} /> : <ProgressBar label="Starting the change" percent={null} />}

@@ -17,6 +17,7 @@ import { ReadFailure } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
 import { capitalize, formatList } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { LIVE_SLOW } from '../../lib/query-options';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -115,7 +116,11 @@ const MOUNT_COLUMNS: Column<Mount>[] = [
     header: 'Storage pool',
     cell: ({ pool, isRegistered }) => (
       <>
-        {isRegistered ? <ClusterLink href={`/storage?name=${pool}`}>{pool}</ClusterLink> : `${pool} (not registered)`}
+        {isRegistered ? (
+          <ClusterLink href={pageLink('/storage', { name: pool })}>{pool}</ClusterLink>
+        ) : (
+          `${pool} (not registered)`
+        )}
         <Detail>{getMountPoint(pool)}</Detail>
       </>
     ),

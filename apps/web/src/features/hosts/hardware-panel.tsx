@@ -9,6 +9,7 @@ import { ReadFailure } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { useTRPC } from '../../lib/api-context';
 import { capitalize } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { LIVE_SLOW } from '../../lib/query-options';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
@@ -44,7 +45,11 @@ const listColumns = (type: Hardware['type']): Column<Hardware>[] => [
   {
     header: 'Device',
     cell: ({ device }) =>
-      device ? <ClusterLink href="/hosts?tab=devices">{device}</ClusterLink> : <span className="text-faint">none</span>,
+      device ? (
+        <ClusterLink href={pageLink('/hosts', { tab: 'devices' })}>{device}</ClusterLink>
+      ) : (
+        <span className="text-faint">none</span>
+      ),
   },
 ];
 const GROUP_COLUMN: Column<Hardware> = {

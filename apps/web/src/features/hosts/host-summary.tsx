@@ -7,6 +7,7 @@ import { NETWORK_MODES } from '../../components/network-display';
 import { PageLink } from '../../components/page-link';
 import { RelativeTime } from '../../components/time-text';
 import { capitalizeSentence, formatBytes, formatPlural } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { Fact } from '../../ui/fact';
 import { Panel } from '../../ui/panel';
 import { WarningText } from '../../ui/warning-text';
@@ -79,7 +80,7 @@ const VmFacts = ({ metadata, status }: Node) => {
         <Fact name="Storage pools">
           <span className="flex flex-wrap gap-x-3">
             {status.pools.map((pool) => (
-              <PageLink key={pool} href={`/storage?name=${encodeURIComponent(pool)}`} className={LINK_CLASSES}>
+              <PageLink key={pool} href={pageLink('/storage', { name: pool })} className={LINK_CLASSES}>
                 {pool}
               </PageLink>
             ))}

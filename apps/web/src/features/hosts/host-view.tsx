@@ -6,6 +6,7 @@ import { hostPagePath } from '../../components/host-link';
 import { usePageContext } from '../../components/page-context';
 import { PageTabs } from '../../components/page-tabs';
 import { PageTitle } from '../../components/page-title';
+import { pageLink } from '../../lib/page-link';
 import { NARROW_SCREEN, useMediaQuery } from '../../lib/use-media-query';
 import { ActionMenu, type MenuAction } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -64,7 +65,7 @@ export const HostView = ({ name, notice, summary, vms }: HostViewProps) => {
     <>
       <div className="flex flex-col gap-1">
         <PageTitle
-          parent={{ href: '/hosts', label: 'Hosts' }}
+          parent={{ href: pageLink('/hosts'), label: 'Hosts' }}
           title={name}
           badge={host && <HostState host={host} managed={getManaged(name)} />}
           actions={

@@ -6,6 +6,7 @@ import { NoUsableNodeNotice } from '../../components/no-usable-node-notice';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { formatPlural } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
 import { type Column, DataTable } from '../../ui/data-table';
@@ -40,7 +41,7 @@ export const HostsPanel = () => {
   // A join that does not finish is resolved on the Control plane page.
   const renderActions = (host: Host) =>
     host.member?.role === 'learner' ? (
-      <PageLink href={`/control-plane?id=${host.member.id}`} className={`text-accent ${LINK_CLASSES}`}>
+      <PageLink href={pageLink('/control-plane', { id: host.member.id })} className={`text-accent ${LINK_CLASSES}`}>
         View join
       </PageLink>
     ) : (

@@ -12,6 +12,7 @@ import { PageLink } from '../../components/page-link';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { useRefreshCompute } from '../../lib/compute-queries';
+import { pageLink } from '../../lib/page-link';
 import { waitForJob } from '../../lib/wait-for-job';
 import { Checkbox } from '../../ui/checkbox';
 import { DataTable } from '../../ui/data-table';
@@ -124,7 +125,7 @@ const RebalancePlan = ({ plan }: { readonly plan: PlanRebalanceOutput }) => (
     {plan.isTruncated && <p className="text-soft">The plan has reached its limit. Rebalance again afterward.</p>}
     <p className="text-soft">
       {describeBalancing(plan.balancing)}{' '}
-      <PageLink href="/settings" className="text-accent underline underline-offset-4">
+      <PageLink href={pageLink('/settings')} className="text-accent underline underline-offset-4">
         Change the mode
       </PageLink>
     </p>

@@ -8,6 +8,7 @@ import { FailureNotice } from '../../components/failure-notice';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { LIVE } from '../../lib/query-options';
 import { Checkbox } from '../../ui/checkbox';
 import { Notice } from '../../ui/notice';
@@ -41,7 +42,7 @@ export const RemoveHostDialog = ({ host: { name, node }, extraButtons, onClose }
       errorTitle={`Failed to remove ${name}`}
       onDone={() => {
         onClose();
-        navigate('/hosts');
+        navigate(pageLink('/hosts'));
       }}
       onClose={onClose}
     >

@@ -9,6 +9,7 @@ import { useState } from 'react';
 import { LINK_CLASSES, VmLink } from '../../components/compute-components';
 import { PageLink } from '../../components/page-link';
 import { capitalize, capitalizeSentence, formatCount, formatPlural } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { StatusLabel } from '../../ui/status-label';
@@ -67,7 +68,7 @@ const ResourceRow = ({ resource, isActive }: { readonly resource: Row; readonly 
         {resource.destroysData && <StatusLabel tone="critical">Destroys data</StatusLabel>}
         <span className="ml-auto flex items-center gap-3 text-xs">
           {jobId !== undefined && (
-            <PageLink href={`/jobs?id=${jobId}`} className={LINK_CLASSES}>
+            <PageLink href={pageLink('/jobs', { id: jobId })} className={LINK_CLASSES}>
               View job
             </PageLink>
           )}

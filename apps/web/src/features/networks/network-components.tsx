@@ -14,6 +14,7 @@ import { toLabelText } from '../../components/form/label-draft';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useYamlView } from '../../components/yaml-view';
+import { pageLink } from '../../lib/page-link';
 import { useProject, useRoles } from '../../lib/project-context';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -34,7 +35,7 @@ export const matchesResource = (
 
 /** Links to the list of the VMs that a label selector matches. */
 export const SelectorLink = ({ selector }: { readonly selector: string }) => (
-  <PageLink href={`/vms?selector=${encodeURIComponent(selector)}`} className={LINK_CLASSES}>
+  <PageLink href={pageLink('/vms', { selector })} className={LINK_CLASSES}>
     {selector.trim() || 'All VMs'}
   </PageLink>
 );

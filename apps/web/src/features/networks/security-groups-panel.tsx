@@ -13,6 +13,7 @@ import { PageLink } from '../../components/page-link';
 import { CreateInProject } from '../../components/project-components';
 import { useSecurityGroups } from '../../lib/compute-queries';
 import { formatPlural } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { ProjectScope } from '../../lib/project-context';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { type Column, DataTable } from '../../ui/data-table';
@@ -112,10 +113,7 @@ const MatchedVms = ({ group }: { readonly group: SecurityGroup }) => {
   const more = warnings.length > MAX_WARNINGS ? ` (and ${warnings.length - MAX_WARNINGS} more VMs)` : '';
   return (
     <CellLine>
-      <PageLink
-        href={`/vms?selector=${encodeURIComponent(spec.selector)}`}
-        className={`max-w-36 truncate ${LINK_CLASSES}`}
-      >
+      <PageLink href={pageLink('/vms', { selector: spec.selector })} className={`max-w-36 truncate ${LINK_CLASSES}`}>
         {status.vms.length} ({hasPickedVms('security-group', group) ? 'selected' : spec.selector.trim() || 'all'})
       </PageLink>
       <CellWarning text={warnings.slice(0, MAX_WARNINGS).join('; ') + more} />

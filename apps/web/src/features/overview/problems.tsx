@@ -6,6 +6,7 @@ import { usePageContext } from '../../components/page-context';
 import { TimeText } from '../../components/time-text';
 import { useSafety } from '../../lib/compute-queries';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { useProject } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
@@ -114,7 +115,7 @@ const SafetyVerdictBanner = () => {
           size="small"
           icon={ShieldCheck}
           disabledReason={disabledReasonFor('developer')}
-          onClick={() => navigate('/?protect=1')}
+          onClick={() => navigate(pageLink('/', { protect: true }))}
         >
           Protect…
         </Button>

@@ -5,6 +5,7 @@ import { LINK_CLASSES } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { useSafety } from '../../lib/compute-queries';
+import { pageLink } from '../../lib/page-link';
 import { createTextPreference, usePreference } from '../../lib/preference';
 import { Button } from '../../ui/button';
 import { Panel } from '../../ui/panel';
@@ -12,10 +13,10 @@ import { Panel } from '../../ui/panel';
 const hiddenPreference = createTextPreference('quorate.checklist-hidden');
 
 const listSteps = ({ voters, nodes, hasSharedPool, hasVms }: SafetySetup) => [
-  { title: 'Add hosts until there are three', isDone: voters >= 3 && nodes >= 2, href: '/add-host' },
-  { title: 'Set up shared storage', isDone: hasSharedPool, href: '/storage?enable=1' },
-  { title: 'Create a VM', isDone: hasVms, href: '/vms?new=1' },
-  { title: 'Protect the VM', isDone: false, href: hasVms ? '/?protect=1' : null },
+  { title: 'Add hosts until there are three', isDone: voters >= 3 && nodes >= 2, href: pageLink('/add-host') },
+  { title: 'Set up shared storage', isDone: hasSharedPool, href: pageLink('/storage', { enable: true }) },
+  { title: 'Create a VM', isDone: hasVms, href: pageLink('/vms', { new: true }) },
+  { title: 'Protect the VM', isDone: false, href: hasVms ? pageLink('/', { protect: true }) : null },
 ];
 
 /**

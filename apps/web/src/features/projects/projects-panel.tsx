@@ -8,6 +8,7 @@ import { usePageContext } from '../../components/page-context';
 import { PageLink } from '../../components/page-link';
 import { QUOTAS, QuotaMeter } from '../../components/project-components';
 import { useYamlView } from '../../components/yaml-view';
+import { pageLink } from '../../lib/page-link';
 import { useProjectSelection, useProjects } from '../../lib/project-context';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
@@ -95,7 +96,7 @@ const ProjectName = ({ project }: { readonly project: Project }) => {
   const { name, description } = project.metadata;
   return (
     <>
-      <PageLink href="/vms" className={LINK_CLASSES} onClick={() => select(name)}>
+      <PageLink href={pageLink('/vms')} className={LINK_CLASSES} onClick={() => select(name)}>
         {name}
       </PageLink>
       <span className="block max-w-64 text-xs text-soft">{description}</span>

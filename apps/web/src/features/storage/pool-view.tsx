@@ -7,6 +7,7 @@ import { HostLink } from '../../components/host-link';
 import { ListState } from '../../components/list-state';
 import { useTRPC } from '../../lib/api-context';
 import { formatBytes, formatCount } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { useQueryParams } from '../../lib/use-query-params';
 import { DataTable } from '../../ui/data-table';
 import { Empty } from '../../ui/empty';
@@ -125,7 +126,11 @@ const describeItem = (item: PoolItem): string =>
 
 const ItemOwner = ({ item }: { readonly item: PoolItem }) => {
   if (item.kind === 'repository')
-    return <ClusterLink href="/backups?tab=destinations">VM backups of project {item.project}</ClusterLink>;
+    return (
+      <ClusterLink href={pageLink('/backups', { tab: 'destinations' })}>
+        VM backups of project {item.project}
+      </ClusterLink>
+    );
   if (item.owner === null) return 'Unknown owner';
   const { kind, name } = item.owner;
   return kind === 'vm' ? (
@@ -134,7 +139,7 @@ const ItemOwner = ({ item }: { readonly item: PoolItem }) => {
     </>
   ) : (
     <>
-      Image <ClusterLink href="/images">{name}</ClusterLink>
+      Image <ClusterLink href={pageLink('/images')}>{name}</ClusterLink>
     </>
   );
 };

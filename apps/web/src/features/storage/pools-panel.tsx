@@ -16,6 +16,7 @@ import { useYamlView } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, usePools } from '../../lib/compute-queries';
 import { formatBytes, formatList, formatPlural } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { useOpenDialog } from '../../lib/use-query-params';
 import { ActionMenu } from '../../ui/action-menu';
 import { Button } from '../../ui/button';
@@ -115,7 +116,7 @@ const COLUMNS: readonly Column<Pool>[] = [
     header: 'Name',
     cell: ({ metadata, spec }) => (
       <CellLine>
-        <ClusterLink href={`/storage?name=${metadata.name}`}>{metadata.name}</ClusterLink>
+        <ClusterLink href={pageLink('/storage', { name: metadata.name })}>{metadata.name}</ClusterLink>
         {spec.default && <span className="text-soft">(default)</span>}
         <MetadataMark metadata={metadata} />
       </CellLine>

@@ -3,7 +3,9 @@
 import type { StorageCapacity, StorageStatus } from '@quorate/core/storage/schemas';
 import { ClusterLink } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
+import { TextWithTimes } from '../../components/text-with-times';
 import { formatBytes, formatSpan } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { Button } from '../../ui/button';
 import { Fact } from '../../ui/fact';
 import { Notice } from '../../ui/notice';
@@ -38,14 +40,14 @@ export const StorageHealth = ({ status, open }: HealthProps) => {
         {capacity && <CapacityFacts {...capacity} />}
         {pool !== null && (
           <Fact name="Storage pool">
-            <ClusterLink href={`/storage?name=${pool}`}>{pool}</ClusterLink>
+            <ClusterLink href={pageLink('/storage', { name: pool })}>{pool}</ClusterLink>
           </Fact>
         )}
         <Fact name="Storage network">{network ?? 'Shared with the cluster'}</Fact>
         {release && <Fact name="Ceph version">{release.version}</Fact>}
       </dl>
       {recovery && <RecoveryProgress {...recovery} />}
-      {problems.map(({ severity, message, remedy }) => (
+      {problems.map(({ severity, message, remedy, steps }) => (
         <Notice
           key={message}
           tone={severity}
@@ -54,7 +56,7 @@ export const StorageHealth = ({ status, open }: HealthProps) => {
           <p>{message}</p>
           <p>
             <span className="font-medium">To fix: </span>
-            {remedy}
+            <TextWithTimes text={remedy} steps={steps} />
           </p>
         </Notice>
       ))}

@@ -14,6 +14,7 @@ import {
   requireAvailable,
 } from '@quorate/core/networks/network';
 import { describeForProject } from '@quorate/core/resources/names';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Forward } from '@quorate/core/vms/forward';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import type { LoadBalancersStore } from '../../resources/definitions/load-balancer';
@@ -74,7 +75,7 @@ export const requireNoBalancers = (network: string, balancers: Balancers): void 
   if (names.length === 0) return;
   throw new AppError('IN_USE', {
     message: `network ${network} is in use by these load balancers: ${names.slice(0, 10).join(', ')}`,
-    hint: 'Delete each of them with "quorate network load-balancer delete NAME".',
+    hint: advice`Delete each of them with ${step('delete-load-balancer', null, 'NAME')}.`,
   });
 };
 

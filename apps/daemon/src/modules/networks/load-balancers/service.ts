@@ -11,6 +11,7 @@ import type { NetworkPlan } from '@quorate/core/networks/network';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import type { Condition, Metadata } from '@quorate/core/resources/metadata';
 import { resolveNetworkName } from '@quorate/core/resources/references';
+import { advice, step } from '@quorate/core/steps/advice';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import type { Resource } from '../../../platform/resources/resource-store';
@@ -177,6 +178,6 @@ const requireOverlay = (networks: readonly NetworkPlan[], reference: string, pro
   if (network.type !== 'bridge') return network;
   throw new AppError('INVALID_INPUT', {
     message: `a load balancer requires an overlay network, but ${name} is a bridge network`,
-    hint: 'Run "quorate network list" to list the networks.',
+    hint: advice`Run ${step('list-networks')} to list the networks.`,
   });
 };

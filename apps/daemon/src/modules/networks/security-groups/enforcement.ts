@@ -4,6 +4,7 @@ import type { Warning } from '@quorate/core/api/warnings';
 import type { ExplainVm } from '@quorate/core/networks/explain-connection';
 import { findVmGroups, type GroupDefinition, requiresFirewall } from '@quorate/core/networks/security-groups';
 import { type CapableNode, canEnforceIsolation, hasCapability } from '@quorate/core/placement/capabilities';
+import { shellCommand } from '@quorate/core/steps/advice';
 import { hasProcess } from '@quorate/core/vms/vm';
 import type { VmRecord, VmsStore } from '../../resources/definitions/vm';
 
@@ -62,7 +63,7 @@ export const listEnforcement = (vms: VmsStore['cache'], { groups, nodes }: Clust
     if ((report?.networkBackend ?? 'overlay') !== 'overlay' && findVmGroups(groups, vm).length > 0)
       return {
         ...vm,
-        warning: `The rules cannot be enforced, so the VM is disconnected until you run "quorate vm reboot ${name}".`,
+        warning: `The rules cannot be enforced, so the VM is disconnected until you run ${shellCommand(`vm reboot ${name}`)}.`,
       };
     return { ...vm, warning: null };
   });

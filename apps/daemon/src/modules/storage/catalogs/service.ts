@@ -2,6 +2,7 @@
  * The image catalog service. It lists and changes catalogs, and turns a name such as `debian/13` into a downloaded
  * image. See DESIGN.md.
  */
+
 import {
   type Catalog,
   type CatalogArch,
@@ -16,6 +17,7 @@ import { mergeCatalogs, toBuildName } from '@quorate/core/catalog/catalogs';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isInService } from '@quorate/core/nodes/node';
 import { preferTrusted } from '@quorate/core/nodes/node-trust';
+import { advice, joinAdvice, step, withSteps } from '@quorate/core/steps/advice';
 import { withTimeout } from '@quorate/kit/abort';
 import { findClosestMatch } from '@quorate/kit/closest-match';
 import { downloadText } from '@quorate/kit/download-text';
@@ -154,7 +156,10 @@ const findImage = async (deps: CatalogsDeps, name: string, signal: AbortSignal):
   }
   throw new AppError('NOT_FOUND', {
     message: `image ${name} is not in any catalog`,
-    hint: `${suggestImages(name, catalogs) ?? ''} Run "quorate image catalog list" to list the catalog images.`.trim(),
+    hint: joinAdvice([
+      suggestImages(name, catalogs),
+      advice`Run ${step('list-catalog-images')} to list the catalog images.`,
+    ]),
     data: { name },
   });
 };
@@ -195,11 +200,11 @@ const downloadLatestBuild = async (
 };
 
 const toLookupError = (error: AppError, { name, attempt }: { readonly name: string; readonly attempt: number }) => {
-  const mirrorHint = `To use a mirror, run "quorate image catalog set ${name.split('/')[0]} --url URL".`;
+  const mirrorHint = advice`To use a mirror, run ${step('edit-catalog', name.split('/')[0], '--url URL')}.`;
   const hasOwnHint = error.code === 'HOST_UNREACHABLE' || error.code === 'FORBIDDEN';
   return new AppError(error.code, {
     message: `cannot look up image ${name}: ${error.message}`,
-    hint: `${hasOwnHint ? error.hint : 'Retry later, or check the catalog.'} ${mirrorHint}`,
+    hint: advice`${hasOwnHint ? withSteps(error.hint, error.steps) : 'Retry later, or check the catalog.'} ${mirrorHint}`,
     cause: error.cause,
     data: { ...error.data, isFinal: attempt >= MAX_LOOKUP_ATTEMPTS || !isRetryableVmJobError(error) },
   });
@@ -250,7 +255,7 @@ const setCatalog = async (
     if (found === null && (await store.all(signal)).length >= MAX_CATALOGS)
       throw new AppError('QUOTA_EXCEEDED', {
         message: `the limit of ${MAX_CATALOGS} image catalogs has been reached`,
-        hint: 'Delete a catalog with "quorate image catalog delete NAME".',
+        hint: advice`Delete a catalog with ${step('delete-catalog', null, 'NAME')}.`,
       });
     audit.change({ target: name, before: found?.value, after: record });
     const txn = { compares: [store.unchanged(name, found?.modRevision ?? 0n)], then: [store.put(name, record)] };
@@ -268,7 +273,7 @@ const removeCatalog = async (deps: CatalogsDeps, name: string, mutation: Audited
     if (before === null)
       throw new AppError('NOT_FOUND', {
         message: `there is no custom catalog or mirror named ${name}`,
-        hint: 'Built-in catalogs cannot be deleted. Run "quorate image catalog list -o wide" to list the catalogs.',
+        hint: advice`Built-in catalogs cannot be deleted. Run ${step('list-catalog-images', null, '-o wide')} to list the catalogs.`,
       });
     audit.change({ target: name, before });
     return { value: null };

@@ -2,6 +2,7 @@
  * Creates and deletes the pools on a host's own disks. These are direct calls and not jobs, so etcd holds nothing that
  * could erase a disk after a cluster restore.
  */
+
 import type {
   CreateDiskPoolInput,
   DeleteDiskPoolInput,
@@ -11,6 +12,7 @@ import type {
 import { poolKind } from '@quorate/core/api/pools';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getMountPoint } from '@quorate/core/hosts/disks';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { ServiceContext } from '../../../platform/context';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { findHost } from '../../nodes/host-service/cluster-hosts';
@@ -54,8 +56,8 @@ export const createDiskPool = async (deps: Deps, input: CreateDiskPoolInput, mut
     throw new AppError(code, {
       message: `the file system is mounted on ${name}, but its storage pool was not registered: ${message}`,
       hint: existing
-        ? `Fix the cause, and add the host to storage pool ${pool} with "quorate storage set".`
-        : `Fix the cause, and run "quorate storage create ${pool} --path ${path} --node ${name}".`,
+        ? advice`Fix the cause, and add the host to storage pool ${pool} with ${step('edit-pool')}.`
+        : advice`Fix the cause, and run ${step('create-pool', null, `${pool} --path ${path} --node ${name}`)}.`,
       cause,
     });
   }

@@ -1,8 +1,10 @@
 /** Finds the VM backups that root can delete on nodes that are not trusted. See "Pools with backups" in DESIGN.md. */
+
 import type { Warning } from '@quorate/core/api/warnings';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { isTrustedNode } from '@quorate/core/nodes/node-trust';
+import { advice, step, stepsOf } from '@quorate/core/steps/advice';
 import { getVmBackupIndex } from '../../resources/definitions/vm-backup-index';
 import { formatNames, getDirectories, type KnownPool, listPools, type PoolsDeps } from './deps';
 
@@ -79,16 +81,16 @@ export const requireNoNewExposure = async (
   const holder = pool === changed.place.name ? 'holds' : `contains the directory of storage pool ${pool}, which holds`;
   throw new AppError('BACKUP_LOCATION_UNTRUSTED', {
     message: `storage pool ${changed.place.name} ${holder} VM backups that root could delete on these hosts, which are not trusted: ${formatNames(nodes)}`,
-    hint: `If a host may read and delete all backups, run "quorate host set --trust ${nodes.length === 1 ? nodes[0] : 'NAME'}". Otherwise, leave the host out of the pool, and do not export the directory to it. Alternatively, copy the backups to another destination with "quorate backup copy", delete the originals, and wait until their recovery period ends.`,
+    hint: advice`If a host may read and delete all backups, run ${nodes.length === 1 ? step('trust-host', nodes[0]) : step('trust-host', null, 'NAME')}. Otherwise, leave the host out of the pool, and do not export the directory to it. Alternatively, copy the backups to another destination with ${step('copy-vm-backup')}, delete the originals, and wait until their recovery period ends.`,
     data: { pool, nodes: [...nodes] },
   });
 };
 
 /** Describes an exposure that Quorate cannot prevent, or that exists already. */
-export const toExposureWarning = ({ pool, nodes }: Exposure): Warning => ({
-  code: 'VM_BACKUP_REPOSITORY_EXPOSED',
-  message: `Root can delete the VM backups in storage pool ${pool} on these hosts, which are not trusted: ${formatNames(nodes)}. New backups there will fail. Copy the backups to another destination with "quorate backup copy", or run "quorate host set --trust NAME". For a shared pool, you can instead revoke the hosts' access on the file server and remove them from the pool.`,
-});
+export const toExposureWarning = ({ pool, nodes }: Exposure): Warning => {
+  const text = advice`Root can delete the VM backups in storage pool ${pool} on these hosts, which are not trusted: ${formatNames(nodes)}. New backups there will fail. Copy the backups to another destination with ${step('copy-vm-backup')}, or run ${step('trust-host', null, 'NAME')}. For a shared pool, you can instead revoke the hosts' access on the file server and remove them from the pool.`;
+  return { code: 'VM_BACKUP_REPOSITORY_EXPOSED', message: String(text), ...stepsOf(text) };
+};
 
 /** Returns a warning for each pool with exposed backups. `only` limits the result to one pool or to one node. */
 export const warnAboutExposedBackups = async (

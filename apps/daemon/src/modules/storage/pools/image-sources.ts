@@ -1,6 +1,8 @@
 /** Validates the source in a request for a new image, and converts it to the fields of the image's record. */
+
 import { type ImageSpec, imageFileName } from '@quorate/core/api/images';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { ImageDefaults } from '@quorate/core/vms/image';
 import { findDisk } from '@quorate/core/vms/vm-disks';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
@@ -49,12 +51,15 @@ export const resolveSource = async (deps: PoolsDeps, input: ImageRequest, signal
   const hasRange = input.offset !== undefined || input.length !== undefined;
   if (pool !== undefined) await findPool(deps, pool, signal);
   if (node !== undefined && !(await deps.nodes(signal)).some((candidate) => candidate.name === node))
-    throw new AppError('NOT_FOUND', { message: `host ${node} does not exist`, hint: 'Run "quorate host list".' });
+    throw new AppError('NOT_FOUND', {
+      message: `host ${node} does not exist`,
+      hint: advice`Run ${step('list-hosts')}.`,
+    });
   const usesNodes = await isNodeImportAvailable(deps, signal);
   if (!usesNodes && ((vm ?? upload ?? sha512) !== undefined || hasRange))
     throw new AppError('CONFLICT', {
       message: 'this import requires a host with QEMU',
-      hint: 'Run "quorate node list", and install QEMU on a host. Without one, upload a qcow2, raw or ISO file with "quorate file put", and import it with --cluster-file.',
+      hint: advice`Run ${step('list-nodes')}, and install QEMU on a host. Without one, upload a qcow2, raw or ISO file with ${step('upload-file')}, and import it with --cluster-file.`,
     });
   const common = { sha256, sha512, defaults, declaredFormat: input.format, target: { node, pool } };
   if (upload !== undefined) return { ...common, file: null, url: null, upload };
@@ -83,12 +88,12 @@ const resolveFile = async ({ files }: PoolsDeps, input: ImageRequest & { file: s
   if (found === null)
     throw new AppError('NOT_FOUND', {
       message: `file ${file} does not exist`,
-      hint: 'Upload the file first with "quorate file put".',
+      hint: advice`Upload the file first with ${step('upload-file')}.`,
     });
   if (!found.isComplete)
     throw new AppError('CONFLICT', {
       message: `the upload of ${file} is incomplete`,
-      hint: 'Finish the upload with "quorate file put" first.',
+      hint: advice`Finish the upload with ${step('upload-file')} first.`,
     });
   if (input.offset !== undefined || input.length !== undefined) {
     const { offset = 0, length = found.sizeBytes - offset } = input;
@@ -107,7 +112,7 @@ const resolveVm = async (deps: PoolsDeps, input: ImageRequest & { vm: string }, 
   const { vm } = input;
   const record = (await deps.vms.inventory(signal)).vms.find(({ value }) => value.spec.name === vm)?.value;
   if (record === undefined)
-    throw new AppError('NOT_FOUND', { message: `VM ${vm} does not exist`, hint: 'Run "quorate vm list".' });
+    throw new AppError('NOT_FOUND', { message: `VM ${vm} does not exist`, hint: advice`Run ${step('list-vms')}.` });
   const { spec, node, task } = record;
   if (task !== null && !(await deps.queue.jobFactory.isFinished(task.jobId, signal)))
     throw new AppError('VM_BUSY', { message: `VM ${vm} is busy with job ${task.jobId}` });
@@ -115,7 +120,7 @@ const resolveVm = async (deps: PoolsDeps, input: ImageRequest & { vm: string }, 
   if (volume === undefined || (input.disk === undefined && spec.disks.length > 1))
     throw new AppError('INVALID_INPUT', {
       message: `an image contains one disk, and VM ${vm} has ${spec.disks.length}`,
-      hint: `Choose a disk by its slot in "quorate vm disk list ${vm}".`,
+      hint: advice`Choose a disk by its slot in ${step('list-vm-disks', vm)}.`,
     });
   const { arch, firmware, profile } = getVmSettings(spec);
   const defaults = { arch, firmware, profile, memoryBytes: spec.memoryBytes, ...input.defaults };

@@ -2,6 +2,7 @@
  * The API operations on images. Adding or deleting an image enqueues a job in the same transaction as the record that
  * names the job.
  */
+
 import {
   type CopyImageInput,
   type CreateImageInput,
@@ -18,6 +19,7 @@ import { isPublicImage } from '@quorate/core/catalog/public-images';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName } from '@quorate/core/resources/names';
+import { advice, step } from '@quorate/core/steps/advice';
 import { LOCAL_POOL } from '@quorate/core/storage/pool-types';
 import { getAllDisks, getInsertedIsos } from '@quorate/core/vms/vm-disks';
 import type { Resource, ResourceWrite } from '../../../platform/resources/resource-store';
@@ -186,7 +188,7 @@ const copy = async (
   if (!nodes.includes(node))
     throw new AppError('NOT_FOUND', {
       message: `storage pool ${pool} has no host ${node}`,
-      hint: `Run "quorate storage show ${pool}" to list its hosts.`,
+      hint: advice`Run ${step('show-pool', pool)} to list its hosts.`,
     });
   if (!isPublicImage(image))
     await requirePoolShare(deps, { project: image.project, added: [{ pool: place, node, bytes: 0 }] }, signal);

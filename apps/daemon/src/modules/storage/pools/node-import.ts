@@ -3,6 +3,7 @@
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { isInService, type NodeInfo } from '@quorate/core/nodes/node';
+import { advice, step } from '@quorate/core/steps/advice';
 import {
   type ImportedImage,
   ImportMessageSchema,
@@ -60,7 +61,7 @@ export const chooseImportTarget = async (
   if (best !== undefined) return { node: best.name, pool: toImportPool(pool.place) };
   throw new AppError('NODE_UNREACHABLE', {
     message: `no host of storage pool ${pool.place.name} is ready to import an image`,
-    hint: 'An import requires a ready host with QEMU. Run "quorate host list".',
+    hint: advice`An import requires a ready host with QEMU. Run ${step('list-hosts')}.`,
   });
 };
 
@@ -91,7 +92,7 @@ export const importOnNode = async (deps: PoolsDeps, task: SourceImport, run: Job
       if (!isAppError(error, 'IN_USE')) throw error;
       throw new AppError('VM_STATE', {
         message: `VM ${vm} must be stopped to be saved as an image`,
-        hint: `Run "quorate vm stop ${vm}" first.`,
+        hint: advice`Run ${step('stop-vm', vm)} first.`,
       });
     });
   }

@@ -11,6 +11,7 @@ import {
 } from '@quorate/core/api/pools';
 import { getDeletedBackupsHint } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { type Fencing, findPoolFencing, toPoolMount } from '@quorate/core/storage/fencing';
 import { findForeignSettings, POOL_TYPES } from '@quorate/core/storage/pool-types';
 import { getOwnedVolumes } from '@quorate/core/vms/vm';
@@ -186,7 +187,7 @@ const requireNodes = async (deps: PoolsDeps, nodes: readonly string[], signal: A
   if (unknownNode !== undefined)
     throw new AppError('NOT_FOUND', {
       message: `host ${unknownNode} does not exist`,
-      hint: 'Run "quorate node list" to list the hosts.',
+      hint: advice`Run ${step('list-nodes')} to list the hosts.`,
     });
 };
 
@@ -260,7 +261,7 @@ const requireUnused = async (deps: PoolsDeps, { name, nodes, keepsBackups }: Rem
     const hint = getDeletedBackupsHint(backups.map(({ recoverableUntilMs }) => recoverableUntilMs ?? 0));
     throw new AppError('IN_USE', {
       message: `storage pool ${name} contains ${areDeleted ? 'deleted backups' : 'backups'} of ${vmNames}`,
-      hint: areDeleted ? hint : `Delete the backups first. ${hint}`,
+      hint: areDeleted ? hint : advice`Delete the backups first. ${hint}`,
     });
   }
   const images = await findImagesOnlyIn(
@@ -271,7 +272,7 @@ const requireUnused = async (deps: PoolsDeps, { name, nodes, keepsBackups }: Rem
   if (images.length > 0)
     throw new AppError('IN_USE', {
       message: `storage pool ${name} may contain the only copy of these images: ${formatNames(images)}`,
-      hint: 'Copy each image to another storage pool with "quorate image copy", or delete it.',
+      hint: advice`Copy each image to another storage pool with ${step('copy-image')}, or delete it.`,
     });
   return allocationGuard;
 };

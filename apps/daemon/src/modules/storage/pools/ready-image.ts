@@ -1,8 +1,10 @@
 /** Describes an image whose import has finished, including the built-in image. */
+
 import { createHash } from 'node:crypto';
 import { imageKind, TINY_IMAGE } from '@quorate/core/api/images';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { advice, step } from '@quorate/core/steps/advice';
 import { baseImageName } from '@quorate/core/storage/image-calls';
 import type { ImageDefaults, ImageFormat } from '@quorate/core/vms/image';
 import type { PoolLocation, Volume } from '@quorate/core/vms/vm';
@@ -66,6 +68,6 @@ export const findReadyImage = async ({ store }: PoolsDeps, name: string, signal:
   if (image !== null) return { image, record };
   throw new AppError('CONFLICT', {
     message: `image ${name} is not ready yet`,
-    hint: `Check the progress of the import with "quorate job show ${record.jobId}".`,
+    hint: advice`Check the progress of the import with ${step('show-job', record.jobId)}.`,
   });
 };

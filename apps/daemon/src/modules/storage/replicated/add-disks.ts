@@ -2,6 +2,7 @@
 
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { UpdateAction } from '@quorate/core/hosts/updates';
+import { shellCommand } from '@quorate/core/steps/advice';
 import * as z from 'zod';
 import type { Operation, OperationDefinition, Outcome, StepContext } from '../../../platform/operations/definition';
 import { ADD_DISKS_KIND, listNodes, readMemberships, readRecord, type StorageDeps, updateRecord } from './deps';
@@ -183,7 +184,7 @@ const finishSetUp: StorageStep = async (deps, { data, startedBy: by, stepAtMs },
   if (!isLate && !(isActive && groups.clean === groups.placementGroups))
     return { kind: 'wait', detail: 'waiting until the pool is ready' };
   if (!isActive) {
-    const hint = 'Fix the problems that "quorate storage status" shows, and run "quorate storage enable" to resume.';
+    const hint = `Fix the problems that ${shellCommand('storage status')} shows, and run ${shellCommand('storage enable')} to resume.`;
     return { kind: 'fail', code: 'STORAGE_UNAVAILABLE', message: "Ceph's pool has not become ready", hint };
   }
   await reuseLostPool(deps, { ceph, name: record.pool, lostFsid: record.setUp.lostFsid }, signal);

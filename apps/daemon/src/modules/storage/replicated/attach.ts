@@ -1,5 +1,7 @@
 /** Recreates the record and the storage pool from the Ceph cluster that the hosts run. It changes nothing in Ceph. */
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { listRunningHosts } from '@quorate/core/storage/reconcile';
 import { createObstacleError } from '../../../platform/operations/start';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
@@ -70,7 +72,7 @@ const findCluster = async (deps: StorageDeps, record: StorageRecord | undefined,
   if (fsid === undefined)
     throw new AppError('NOT_FOUND', {
       message: 'no trusted host that responds runs replicated storage',
-      hint: 'Start the storage hosts. If none is a control plane host, trust one of them with "quorate host set --trust".',
+      hint: advice`Start the storage hosts. If none is a control plane host, trust one of them with ${step('trust-host')}.`,
     });
   if (others.length > 0)
     throw new AppError('CONFLICT', {

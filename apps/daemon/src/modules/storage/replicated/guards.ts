@@ -1,6 +1,8 @@
 /** Keeps other features from taking a host away that replicated storage needs. */
+
 import type { WipeDisksInput } from '@quorate/core/api/host-disks';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, shellCommand, step } from '@quorate/core/steps/advice';
 import { listRunningHosts } from '@quorate/core/storage/reconcile';
 import { findStopBlockers } from '@quorate/core/storage/stop';
 import type { ListClusterHosts } from '../../nodes/host-service/cluster-hosts';
@@ -34,7 +36,7 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
       // A Ceph that responds can serve VMs that the cluster has no record of. Otherwise, it cannot be attached.
       if (found === null && (await deps.storage.probeDetached(name, signal)))
         return [
-          `${name} runs replicated storage that the cluster has no record of. Run "quorate storage enable --attach" first.`,
+          `${name} runs replicated storage that the cluster has no record of. Run ${shellCommand('storage enable --attach')} first.`,
         ];
       if (!isInUse) return [];
       return [
@@ -60,7 +62,7 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
     if (found === null && isUp && (await deps.storage.probeDetached(name, signal)))
       throw new AppError('STORAGE_AT_RISK', {
         message: `${name} runs replicated storage that the cluster has no record of`,
-        hint: `First run "quorate storage enable --attach", and then "quorate storage remove-host ${name}".`,
+        hint: advice`First run ${step('enable-storage', null, '--attach')}, and then ${step('remove-storage-host', name)}.`,
       });
     if (found === null) return;
     const { record, state } = found;
@@ -68,17 +70,17 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
     if (runsCeph && !isUp)
       throw new AppError('STORAGE_AT_RISK', {
         message: `${name} is offline, but Ceph still runs on it, so it would keep its access to replicated storage`,
-        hint: `Power the host off, or run "quorate storage remove-host ${name}". Then try again.`,
+        hint: advice`Power the host off, or run ${step('remove-storage-host', name)}. Then try again.`,
       });
     const hasDisks =
       state === null ? record.hosts.includes(name) : state.osds.some((osd) => osd.host === name && !osd.isRemoving);
     if (!runsCeph && (!hasDisks || (isForced && !isUp))) return;
     const next = isUp
-      ? ', and wait until "quorate storage status" no longer lists the host'
-      : `. To put a new host in its place, run "quorate host replace ${name}" instead`;
+      ? advice`, and wait until ${step('show-storage')} no longer lists the host`
+      : advice`. To put a new host in its place, run ${step('replace-host', name)} instead`;
     throw new AppError('STORAGE_AT_RISK', {
       message: `${name} is still part of replicated storage`,
-      hint: `First run "quorate storage remove-host ${name}"${next}.`,
+      hint: advice`First run ${step('remove-storage-host', name)}${next}.`,
     });
   },
 
@@ -98,7 +100,7 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
     if (!isListed || (isActive && !state.checks.some(({ code }) => code === 'OBJECT_UNFOUND'))) return;
     throw new AppError('STORAGE_AT_RISK', {
       message: 'a disk may have data of replicated storage that is not available on the other disks',
-      hint: 'Nothing was changed. Fix the problems that "quorate storage status" shows first, or use another disk.',
+      hint: advice`Nothing was changed. Fix the problems that ${step('show-storage')} shows first, or use another disk.`,
     });
   },
 
@@ -110,7 +112,7 @@ export const createStorageGuards = (deps: GuardsDeps) => ({
       : found?.record.hosts.includes(name);
     return hasLostDisks
       ? [
-          `The old host had disks of replicated storage, and the replacement does not restore them. Afterward, add the new host's disks on the Storage page, or with "quorate storage add-disk".`,
+          `The old host had disks of replicated storage, and the replacement does not restore them. Afterward, add the new host's disks on the Storage page, or with ${shellCommand('storage add-disk')}.`,
         ]
       : [];
   },

@@ -1,6 +1,8 @@
 /** Keeps the ordinary RBD storage pool through which VMs use the replicated storage. */
+
 import { poolKind } from '@quorate/core/api/pools';
 import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { CEPH_MONITOR_PORT, CEPH_POOL } from '@quorate/core/storage/ceph';
 import { RECOVERY_USER } from '@quorate/core/storage/keys';
 import { cephSecretContext } from '@quorate/core/storage/rbd';
@@ -85,7 +87,7 @@ export const reuseLostPool = async (
   if (survivor !== undefined)
     throw new AppError('CONFLICT', {
       message: `${survivor} still has the Ceph files of storage pool ${name}, so the pool was not changed`,
-      hint: `To give up the pool's data, remove ${survivor} from the cluster, and run "quorate storage enable" to resume.`,
+      hint: advice`To give up the pool's data, remove ${survivor} from the cluster, and run ${step('enable-storage')} to resume.`,
     });
   const { fsid, state } = ceph;
   const cipher = requireCipher(deps);

@@ -1,4 +1,5 @@
 /** Validates the requests that erase disks, and starts their operation together with the change of the record. */
+
 import { randomUUID } from 'node:crypto';
 import {
   type AddStorageDisksInput,
@@ -9,6 +10,7 @@ import {
 import type { Task } from '@quorate/core/api/tasks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { listBlockingChecks } from '@quorate/core/plans/check';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { CephState, Osd } from '@quorate/core/storage/ceph';
 import { findRemovalRisk } from '@quorate/core/storage/removal';
 import type { OperationKind } from '../../../platform/operations/service';
@@ -40,7 +42,7 @@ export const enableStorage = (deps: RequestDeps, input: EnableStorageInput, muta
     if (before?.setUp === null)
       throw new AppError('CONFLICT', {
         message: 'replicated storage is already enabled',
-        hint: 'Run "quorate storage add-disk" to add a disk, or "quorate storage enable --attach" if its pool is missing.',
+        hint: advice`Run ${step('add-storage-disk')} to add a disk, or ${step('enable-storage', null, '--attach')} if its pool is missing.`,
       });
     const isResumed = before !== null && input.disks.length === 0;
     const orphans = await planRestart(deps, { observation, isResumed }, signal);
@@ -116,7 +118,7 @@ export const findOsd = ({ osds }: CephState, id: number): Osd => {
   if (osd !== undefined) return osd;
   throw new AppError('NOT_FOUND', {
     message: `replicated storage has no OSD ${id}`,
-    hint: 'Run "quorate storage status" to see the disks.',
+    hint: advice`Run ${step('show-storage')} to see the disks.`,
   });
 };
 
@@ -156,7 +158,7 @@ const planRestart = async (
   if (orphans === null || !isResumed) return orphans;
   throw new AppError('CONFIRMATION_REQUIRED', {
     message: "the set-up must start again, because too few of Ceph's monitors are left",
-    hint: 'Select and confirm the disks again. Run "quorate storage enable --dry-run", and pass each disk with --disk.',
+    hint: advice`Select and confirm the disks again. Run ${step('enable-storage', null, '--dry-run')}, and pass each disk with --disk.`,
   });
 };
 
@@ -185,7 +187,7 @@ const findOrphans = async (deps: StorageDeps, { fsid, hosts }: StorageRecord, si
   if (silent === undefined) return members;
   throw new AppError('HOST_SERVICE_UNREACHABLE', {
     message: `host ${silent} does not respond, and Ceph may need its monitor`,
-    hint: `Start the host. If it is lost, run "quorate host replace ${silent}" or "quorate host remove ${silent} --force", and select the disks again.`,
+    hint: advice`Start the host. If it is lost, run ${step('replace-host', silent)} or ${step('remove-host', silent, '--force')}, and select the disks again.`,
   });
 };
 
@@ -208,7 +210,7 @@ const requireNoOtherCeph = async (deps: StorageDeps, { before, selection, lostFs
     if (fsid !== undefined && (fsid !== before?.fsid || !before.hosts.includes(name)))
       throw new AppError('CONFLICT', {
         message: `${name} already belongs to the Ceph cluster ${fsid}`,
-        hint: 'Run "quorate storage enable --attach" to use that cluster. It changes nothing in Ceph.',
+        hint: advice`Run ${step('enable-storage', null, '--attach')} to use that cluster. It changes nothing in Ceph.`,
       });
   }
 };

@@ -1,5 +1,7 @@
 /** Restarts a Ceph daemon on request, and records the restarts of frozen daemons, which the hosts perform alone. */
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { CephState } from '@quorate/core/storage/ceph';
 import { listRunningHosts } from '@quorate/core/storage/reconcile';
 import { findRestartRisk, listDaemons } from '@quorate/core/storage/stop';
@@ -42,7 +44,7 @@ export const restartDaemon = async (
   if (risk !== null)
     throw new AppError('STORAGE_AT_RISK', {
       message: `${daemon} cannot be restarted now, because ${risk}`,
-      hint: 'Restart the daemons that are down first, and wait until "quorate storage status" shows that all data has three copies.',
+      hint: advice`Restart the daemons that are down first, and wait until ${step('show-storage')} shows that all data has three copies.`,
     });
   await deps.calls(host).call('restartCephDaemon', { fsid, daemon }, signal);
   deps.events.record({ type: 'storage.daemon-restarted', subject: host, detail: `${daemon} was restarted on request` });

@@ -1,6 +1,7 @@
 /** Describes the replicated storage for the API. */
 
 import type { ReplicatedStorageFacts } from '@quorate/core/health/checks/replicated-storage';
+import { advice, step, stepsOf } from '@quorate/core/steps/advice';
 import type { StorageStatus } from '@quorate/core/storage/schemas';
 import {
   type CephView,
@@ -24,10 +25,12 @@ export const DISABLED_STORAGE: StorageStatus = {
   ...{ capacity: null, recovery: null, hosts: [], release: null, taskId: null },
 };
 
+const ATTACH = advice`Run ${step('enable-storage', null, '--attach')}. It changes nothing in Ceph.`;
 const DETACHED: Problem = {
   severity: 'warning',
   message: 'Hosts run replicated storage, but the cluster has no record of it or no storage pool for it.',
-  remedy: 'Run "quorate storage enable --attach". It changes nothing in Ceph.',
+  remedy: String(ATTACH),
+  ...stepsOf(ATTACH),
 };
 const SUSPENDED: Problem = {
   severity: 'warning',
