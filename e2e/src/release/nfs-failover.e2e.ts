@@ -3,7 +3,6 @@
  * their default timers. The steps share their hosts and VMs, because every boot takes a long time under emulation.
  */
 import { createHash } from 'node:crypto';
-import { JobSchema } from '@quorate/core/api/jobs';
 import { describe, expect, it } from 'vitest';
 import { findCommand, readDocumentedCommands } from '../documents/commands';
 import { addLinuxImage, LINUX_GUEST } from '../harness/linux-guests';
@@ -70,15 +69,14 @@ describe('VMs on NFS', { timeout: 4 * STEP_TIMEOUT_MS }, () => {
   const listQueuedWrites = async (host: RealNode): Promise<string[]> =>
     (await host.run('cat /sys/kernel/debug/sunrpc/rpc_clnt/*/tasks')).match(/nfsv\d(?= WRITE)/g)?.sort() ?? [];
 
-  /** Waits until the VM has failed over in one attempt, and prints the times. Returns the job's progress messages. */
+  /** Waits until the VM has failed over in one attempt, and prints the times. Returns what the start has waited for. */
   const expectFailover = async (name: string, to: RealNode, fault: { kind: string; atMs: number }) => {
     const messages = new Set<string>();
     const listEvents = async () => (await api().events(name)).filter(({ at }) => Date.parse(at) > fault.atMs);
     await getHosts().waitFor(async () => {
-      const { task } = await api().vmStatus(name);
-      const job = task && JobSchema.parse(await replica().query('jobs.show', { id: task.jobId }));
-      if (job?.progress) messages.add(job.progress.message);
-      return task === null && (await listEvents()).some(({ type }) => type === 'vm.started');
+      const { state, detail } = await api().vmStatus(name);
+      if (state === 'starting' && detail !== null) messages.add(detail);
+      return (await listEvents()).some(({ type }) => type === 'vm.started');
     }, `VM ${name} to fail over`);
     const events = await listEvents();
     const times = events.map(({ type, at }) => `${type} after ${Math.round((Date.parse(at) - fault.atMs) / 1_000)} s`);

@@ -14,13 +14,16 @@ import { untilInService } from '../workloads/host-updates';
 
 const FAILPOINTS = ['marked', 'prepared', 'mirrored', 'transferred', 'decided', 'source-released'];
 
-/** Migrates a guest to the next host, and asserts that it arrives there without a reboot. */
+/** Migrates a guest to the next host, and asserts that it arrives there without a reboot and with its uptime. */
 const migrate = async (cluster: Cluster, guest: Guest): Promise<void> => {
   const { name } = guest;
   const source = await untilRunning(cluster, name);
   const target = cluster.host((cluster.hosts.indexOf(source) + 1) % cluster.hosts.length);
+  const readSince = async () => (await cluster.api.vms.get.query({ name })).status.since;
+  const since = await readSince();
   await cluster.api.vms.migrate.mutate({ name, node: target.name });
   assert.deepEqual([(await untilRunning(cluster, name)).name, guest.bootCount], [target.name, 1]);
+  assert.equal(await readSince(), since);
 };
 
 scenario('a live migration finishes without a reboot after a crash at each of its failpoints', async () => {

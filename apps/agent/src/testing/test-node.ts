@@ -77,7 +77,6 @@ export const openTestNode = async (
   const announced = new Map<string, VmStatus>();
   /** A test replaces the function to play a cluster that makes VMs wait, or that does not respond. */
   const cluster: Reports['cluster'] = { getStartTurns: () => ({ isShuttingDown: false, waiting: [] }) };
-  const progress: string[] = [];
   const connected = new Set<string>();
   const networks: VmDeps['networks'] = {
     connect: async ({ name }) => {
@@ -127,12 +126,7 @@ export const openTestNode = async (
     definition: NodeCall<I, O>,
     input: z.input<I>,
     callSignal = signal,
-  ) =>
-    link.links.call({ node: link.node, call: definition }, input, {
-      /** A signal that never aborts. */
-      signal: callSignal,
-      onProgress: ({ message }) => progress.push(message),
-    });
+  ) => link.links.call({ node: link.node, call: definition }, input, { signal: callSignal });
   const status = async ({ id }: { readonly id: string }) =>
     (await call(vmCalls.list, {})).vms.find((vm) => vm.id === id);
 
@@ -149,7 +143,7 @@ export const openTestNode = async (
     attachConsole(await link.links.open({ node: link.node, stream: vmStreams.serial }, { id }, signal));
 
   return {
-    ...{ dir, cluster, reported, announced, progress, connected, call, status, createVm, serial },
+    ...{ dir, cluster, reported, announced, connected, call, status, createVm, serial },
     vnc: ({ id }: { readonly id: string }) =>
       link.links.open({ node: link.node, stream: vmStreams.vnc }, { id }, signal),
     /** Creates and starts a VM, and waits for the guest's greeting on the serial console. */

@@ -47,6 +47,8 @@ export type ObservedState = {
   readonly detail?: string | null;
   readonly isHostFault?: boolean;
   readonly needsReport?: boolean;
+  /** When the state began. Default: now. */
+  readonly since?: string | undefined;
 };
 
 /** The names of the dirty bitmaps of one disk. `stamp` identifies the state of the disk's file. */
@@ -171,3 +173,7 @@ export const dateStatus = (activeRun: ActiveRun | null, { clock }: VmContext, st
   else activeRun.unresponsiveSince ??= new Date(clock.now()).toISOString();
   return { ...status, since: activeRun.unresponsiveSince ?? status.since };
 };
+
+/** A guest that resumes after a live migration has been running since before that migration. */
+export const keepUptime = (observed: ObservedState | undefined, { migration }: LocalVmRecord) =>
+  observed?.state === 'running' ? { ...observed, since: migration?.runningSince } : observed;

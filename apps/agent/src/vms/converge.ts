@@ -3,9 +3,10 @@
  * "Converging on the desired state" in DESIGN.md.
  */
 
-import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { ChangeResult } from '@quorate/core/vms/change-result';
 import { toChangeError } from '@quorate/core/vms/change-result';
+import { isTransientError } from '@quorate/core/vms/transient-error';
 import type { DesiredVm } from '@quorate/core/vms/vm-calls';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { withQemuOutput } from './active-run';
@@ -116,10 +117,10 @@ const runAttempt = async (
 
 /**
  * Decides whether a failed change is tried again. A stop is final, because it has its own timeout. A start of an HA VM
- * is final, because failover restarts the VM, on another node if necessary.
+ * is final unless its error is transient, because failover restarts the VM, on another node if necessary.
  */
 const toFailure = ({ changeId, spec, power }: DesiredVm, error: unknown): ChangeResult => {
-  const isFinal =
-    isAppError(error, 'VM_STATE') || power?.state === 'stopped' || (power?.state === 'running' && spec.ha);
+  const isLeftToFailover = power?.state === 'running' && spec.ha && !isTransientError(toAppError(error));
+  const isFinal = isAppError(error, 'VM_STATE') || power?.state === 'stopped' || isLeftToFailover;
   return { id: changeId, state: isFinal ? 'failed' : 'retrying', error: toChangeError(error) };
 };

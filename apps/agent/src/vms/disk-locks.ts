@@ -7,7 +7,6 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import type { DiskTool } from '@quorate/qemu/disk-tool';
-import type { CallContext } from '../context';
 import type { VmContext } from './deps';
 
 /** Failover repeats a failed start, so it also outlasts a longer NFS lease. */
@@ -19,7 +18,8 @@ const REPORT_AFTER_MS = 2_000;
 type WaitOptions = {
   readonly tool: Pick<DiskTool, 'isWriteBlocked'>;
   readonly signal: AbortSignal;
-  readonly progress?: CallContext['progress'] | undefined;
+  /** Gets the reason for a wait, and null when that wait is over. */
+  readonly report: (reason: string | null) => void;
 };
 
 /**
@@ -30,16 +30,18 @@ type WaitOptions = {
 export const waitForDiskLocks = async (
   { clock, getDriver, getPath, logger }: Pick<VmContext, 'clock' | 'getDriver' | 'getPath' | 'logger'>,
   spec: VmSpec,
-  { tool, signal, progress }: WaitOptions,
+  { tool, signal, report }: WaitOptions,
 ): Promise<void> => {
   const deadlineMs = clock.monotonic() + MAX_WAIT_MINUTES * 60_000;
   for (const { volume } of spec.disks) {
     if (getDriver(volume.pool).capabilities.fencing !== 'file-locks') continue;
     const pool = volume.pool.name;
+    let isReported = false;
     const timer = setTimeout(() => {
       logger.info({ vm: spec.name, pool, volume: volume.name }, 'waiting for the lock on a disk');
       const message = `waiting for storage pool ${pool} to release the disk lock; an NFS server keeps a failed host's locks for some time (90 s by default)`;
-      progress?.({ percent: null, message });
+      isReported = true;
+      report(message);
     }, REPORT_AFTER_MS);
     try {
       while (await tool.isWriteBlocked(getPath(volume), signal)) {
@@ -52,7 +54,7 @@ export const waitForDiskLocks = async (
       }
     } finally {
       clearTimeout(timer);
+      if (isReported) report(null);
     }
   }
-  progress?.({ percent: null, message: 'starting the VM' });
 };

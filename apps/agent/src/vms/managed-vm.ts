@@ -22,7 +22,7 @@ import type { Qmp } from '@quorate/qemu/qmp';
 import { createSerial, type Serial } from '@quorate/qemu/serial';
 import * as z from 'zod';
 import type { ActiveRun, ObservedState } from './active-run';
-import { compareWithRun, dateStatus, isCausedByAgent, observeState } from './active-run';
+import { compareWithRun, dateStatus, isCausedByAgent, keepUptime, observeState } from './active-run';
 import type { VmContext } from './deps';
 import { withReservedSpace } from './full-pool';
 import type { LocalVmRecord } from './record';
@@ -90,7 +90,7 @@ export class ManagedVm {
       state: reportedState,
       since,
       pid: this.activeRun?.process.pid ?? null,
-      detail: reportedState === state || (migration !== null && state === 'crashed') ? detail : null,
+      detail: [state, 'starting'].includes(reportedState) || (migration && state === 'crashed') ? detail : null,
       ...(this.record.isHostFault && { isHostFault: true }),
       ...(this.activeRun && migration === null && this.context.claims?.describe?.(spec.id)),
       ...compareWithRun(this.activeRun, spec, this.context),
@@ -203,8 +203,8 @@ export class ManagedVm {
   }
 
   /** Returns the record fields for a state that starts now. */
-  stateFields({ state, detail = null, isHostFault, needsReport = false }: ObservedState) {
-    return { state, detail, isHostFault, needsReport, since: new Date(this.context.clock.now()).toISOString() };
+  stateFields({ state, detail = null, isHostFault, needsReport = false, since }: ObservedState) {
+    return { state, detail, isHostFault, needsReport, since: since ?? new Date(this.context.clock.now()).toJSON() };
   }
 
   /** Records a new state, and reports it to a replica if `needsReport` is set. */
@@ -314,7 +314,7 @@ export class ManagedVm {
     const { status } = StatusSchema.parse(
       await qmp.run('query-status', {}, { timeoutMs: null, ...(signal === NEVER_ABORTED ? {} : { signal }) }),
     );
-    const observed = await observeState(qmp, activeRun, status);
+    const observed = keepUptime(await observeState(qmp, activeRun, status), this.record);
     if (activeRun === null || this.activeRun !== activeRun || activeRun.exitHandled !== null) return status;
     if (this.transientState === 'unresponsive') this.setTransientState(null);
     if (isCausedByAgent(status, this.record)) return status;

@@ -139,9 +139,9 @@ const prepareTarget = async (
   input: z.output<typeof migrationCalls.prepare.input>,
   { vm, getMonitor, signal }: Step,
 ): Promise<void> => {
-  const { isRunning, isPaused, process, consoleLog } = input.handover;
+  const { isRunning, isPaused, runningSince, process, consoleLog } = input.handover;
   const { migration, spec } = vm.record;
-  await vm.save({ migration: migration && { ...migration, isRunning, isPaused } });
+  await vm.save({ migration: migration && { ...migration, isRunning, isPaused, runningSince } });
   writeFileSync(join(vm.dir, FILES.consoleLog), Buffer.from(consoleLog, 'base64'), { mode: 0o600 });
   if (process === null || vm.activeRun !== null) return;
   if (migration?.savedMemory !== undefined)

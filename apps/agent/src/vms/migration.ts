@@ -118,7 +118,9 @@ const prepareSource = async (
       ? { machineType: await queryMachineType(requireMigrationMonitor(vm)), memoryBytes: vm.processMemoryBytes() }
       : undefined;
   const isPaused = isLive && state === 'paused';
-  await setMigrationMark(vm, { ...mark, isRunning, isPaused, savedProcess: mark.savedMemory && process }, {});
+  const runningSince = isLive && state === 'running' ? vm.record.since : undefined;
+  const savedProcess = mark.savedMemory && process;
+  await setMigrationMark(vm, { ...mark, isRunning, isPaused, runningSince, savedProcess }, {});
   // QEMU may need space to flush the disks.
   if (isPausedByDisk(state)) releaseReservedSpace(vm.dir);
   if (isRunning && !isLive)
@@ -131,6 +133,7 @@ const prepareSource = async (
   return {
     isRunning,
     isPaused,
+    runningSince,
     pausesGuest,
     process: process ?? null,
     consoleLog: vm.serial.tail(CONSOLE_LOG_TRANSFER_BYTES).toString('base64'),

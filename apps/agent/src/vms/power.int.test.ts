@@ -277,7 +277,9 @@ describe.skipIf(installedQemu === null)('VM lifecycle', () => {
     await node.call(vmCalls.start, holder);
     const vm = node.createVm({ disks: holder.spec.disks, name: 'second', ha: true });
     const started = node.call(vmCalls.start, vm).catch((error: unknown) => error);
-    await expect.poll(() => node.progress.join()).toContain('waiting for storage pool local to release the disk lock');
+    await expect
+      .poll(async () => (await node.status(vm))?.detail)
+      .toContain('waiting for storage pool local to release the disk lock');
     expect(await node.status(vm)).toMatchObject({ state: 'starting', pid: null });
     await node.call(vmCalls.stop, { ...holder, ...FORCED });
     expect(await started).toMatchObject({ state: 'running' });

@@ -23,7 +23,6 @@ import { resumeGuest } from '@quorate/qemu/migration';
 import type { Qemu } from '@quorate/qemu/probe';
 import { launchQemu, waitForProcessExit } from '@quorate/qemu/process';
 import type { Qmp } from '@quorate/qemu/qmp';
-import type { CallContext } from '../context';
 import { describeDiskError, type ObservedState, toClaimedProcess } from './active-run';
 import type { VmContext } from './deps';
 import { DEVICES, getRequiredNetworkAccess, prepareDevices } from './devices/table';
@@ -70,8 +69,6 @@ type LaunchOptions = {
   readonly bootIso?: VmIso | undefined;
   /** The NIC with the default route in the memory that the process will load. Default: as in the spec. */
   readonly defaultRouteMac?: string | null | undefined;
-  /** Reports what the start is waiting for. */
-  readonly progress?: CallContext['progress'] | undefined;
   /** Runs after QEMU has started with the guest paused. By default, the guest is resumed. */
   readonly onStarted?: (qmp: Qmp) => Promise<void>;
 };
@@ -124,7 +121,11 @@ export const launch = async (
     await (isIncoming ? context.activation.activate(spec) : fencePreviousRuns(vm, spec, signal));
     if (spec.ha && !isIncoming) {
       const tool = createDiskTool(dirname(requireQemu(context).img));
-      await waitForDiskLocks(context, spec, { tool, signal, progress: options.progress });
+      await waitForDiskLocks(context, spec, {
+        tool,
+        signal,
+        report: (detail) => void vm.trySave({ detail }),
+      });
     }
     await waitForRestoreSource(vm, spec, signal);
     const devices = await prepareDevices({ context, dir, spec, accel, bootIso, isIncoming, signal });
@@ -243,7 +244,7 @@ export const acquireClaim = async (vm: ManagedVm, signal: AbortSignal): Promise<
  */
 export const start = async (
   vm: ManagedVm,
-  { spec, bootIso, progress }: { readonly spec: VmSpec } & Pick<LaunchOptions, 'bootIso' | 'progress'>,
+  { spec, bootIso }: { readonly spec: VmSpec } & Pick<LaunchOptions, 'bootIso'>,
   signal: AbortSignal,
 ): Promise<void> => {
   const { state } = vm.status();
@@ -252,7 +253,7 @@ export const start = async (
   if (state === 'panicked') await vm.terminate({ state: 'stopped' });
   if (vm.activeRun?.exitHandled === null) vm.throwInvalidState('resume the VM, or stop it first');
   await vm.activeRun?.exitHandled;
-  await launch(vm, spec, { signal, bootIso, progress });
+  await launch(vm, spec, { signal, bootIso });
 };
 
 type StopOptions = {

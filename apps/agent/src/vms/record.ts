@@ -79,6 +79,8 @@ export const RecordSchema = z.object({
   migration: MigrationMarkSchema.extend({
     isRunning: z.boolean(),
     isPaused: z.boolean(),
+    /** Since when the guest was running before a live migration, so that its uptime continues afterward. */
+    runningSince: z.string().optional(),
     /**
      * For a migration within this node, the machine type and memory size of the process whose memory is
      * saved. Removed when the memory has been loaded.

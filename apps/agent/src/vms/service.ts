@@ -209,9 +209,7 @@ const registerChangeCalls = ({ handle }: ServiceContext, { find, get, change }: 
       applyDesiredState(vm, { spec: input.spec, power: null }, { signal, isPartOfJob: true }),
     ),
   );
-  handle(vmCalls.start, (input, call) =>
-    changeAndGetStatus(input, call, (vm, signal) => start(vm, { ...input, progress: call.progress }, signal)),
-  );
+  handle(vmCalls.start, (input, call) => changeAndGetStatus(input, call, (vm, signal) => start(vm, input, signal)));
   handle(vmCalls.stop, async (input, call) => {
     if (input.isForced) await interruptForForcedStop(get(input.id), input);
     return changeAndGetStatus(input, call, (vm, signal) => stop(vm, input, signal));

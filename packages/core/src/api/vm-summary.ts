@@ -25,6 +25,8 @@ export const VmSummarySchema = z.object({
       isFailed: z.boolean(),
       percent: z.number().nullable(),
       detail: z.string().nullable().describe('What the operation is doing or waiting for, or why it failed.'),
+      startedBy: z.string().optional(),
+      startedAt: z.string().optional(),
     }),
   ),
 });

@@ -55,6 +55,7 @@ const VM_STATUS = {
   reportedAt: z.string().nullable(),
   /** The latest usage sample. Null if the VM has no process or no recent sample is available. */
   usage: VmUsageSchema.nullable(),
+  /** When the VM entered its state. For a running VM, its uptime starts here, and continues after a live migration. */
   since: z.string().nullable(),
   detail: z.string().nullable(),
   pid: z.number().int().nullable(),

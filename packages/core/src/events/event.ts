@@ -152,12 +152,14 @@ export const EventSchema = z.object({
   /** The project that the subject was in at the time of the event. Null if the event belongs to the cluster. */
   project: z.string().nullable().default(null),
   detail: z.string(),
+  /** Who has requested the start or the stop of a VM that this event ends, and when, in ISO 8601 (UTC). */
+  request: z.object({ by: z.string(), at: z.string() }).optional(),
 });
 export type QuorateEvent = z.infer<typeof EventSchema>;
 
 /** An event before it is recorded. Without `project`, it belongs to the cluster, and members do not see it. */
 export type NewEvent = Pick<QuorateEvent, 'type' | 'subject' | 'detail'> &
-  Partial<Pick<QuorateEvent, 'subjectId' | 'project'>>;
+  Partial<Pick<QuorateEvent, 'subjectId' | 'project' | 'request'>>;
 
 /** Records an event. Never throws, and never blocks the operation that it reports. */
 export type RecordEvent = (event: NewEvent) => void;

@@ -7,7 +7,7 @@ import type { RequiredScope, Role } from '../access/role';
 /** Queues that are reserved for built-in kinds. Using or controlling one requires the scopes of its kinds. */
 export const SYSTEM_QUEUES = ['vms', 'backup', 'cluster-maintenance'] as const;
 
-/** The queue of HA restarts. A pause or a limit of the queue `vms` does not affect them. */
+/** The queue in which version 0.6.0 enqueues HA restarts. A pause or a limit of the queue `vms` does not affect them. */
 export const FAILOVER_QUEUE = 'failover';
 
 /** Returns true for a queue in which Quorate runs its own jobs. */

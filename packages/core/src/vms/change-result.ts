@@ -2,10 +2,12 @@
 import * as z from 'zod';
 import { errorChain, toAppError } from '../errors/app-error';
 
+/** Absent for a plain start or stop. A reboot is a stop that turns into a start once it is applied. */
+const CauseSchema = z.enum(['failover', 'reboot']).optional();
 /** The power state that a start or a stop requests. `waitMs` and `isForced` have the same meaning as in `vm.stop`. */
 export const DesiredPowerSchema = z.discriminatedUnion('state', [
-  z.object({ state: z.literal('running') }),
-  z.object({ state: z.literal('stopped'), waitMs: z.number().int().min(0), isForced: z.boolean() }),
+  z.object({ state: z.literal('running'), cause: CauseSchema }),
+  z.object({ state: z.literal('stopped'), waitMs: z.number().int().min(0), isForced: z.boolean(), cause: CauseSchema }),
 ]);
 export type DesiredPower = z.infer<typeof DesiredPowerSchema>;
 

@@ -36,6 +36,8 @@ export type MigrationMark = z.infer<typeof MigrationMarkSchema>;
 const HandoverSchema = z.object({
   isRunning: z.boolean(),
   isPaused: z.boolean(),
+  /** Since when the guest has been running, if it continues without a restart. The target keeps this time. */
+  runningSince: z.string().max(64).optional(),
   /**
    * The QEMU machine type and the actual memory size of the process whose memory is migrated, which the
    * target's process must match. Null if no memory is migrated.

@@ -61,6 +61,10 @@ const TASK_TRAITS = {
 export type TaskKindName = keyof typeof TASK_TRAITS;
 export const TASK_KINDS = Object.keys(TASK_TRAITS) as readonly TaskKindName[];
 
+/** Returns true if an active task of this kind continues after failover has restarted its VM. */
+export const survivesFailover = (kind: string | undefined): boolean =>
+  hasTaskTrait(kind, 'survivesPowerOff') || hasTaskTrait(kind, 'createsVm');
+
 /** Returns true if tasks of this kind have the trait. Returns false for an unknown kind and for undefined (no task). */
 export const hasTaskTrait = (kind: string | undefined, trait: TaskTrait): boolean => {
   if (kind === undefined || !Object.hasOwn(TASK_TRAITS, kind)) return false;

@@ -5,9 +5,9 @@
 
 import { type EnqueueJob, JOB_PRIORITY } from '@quorate/core/api/jobs';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
-import { getErrorDefinition } from '@quorate/core/errors/codes';
 import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
 import { isJobSettled } from '@quorate/core/jobs/phase';
+import { isTransientError } from '@quorate/core/vms/transient-error';
 import { FullNameSchema, VmIdSchema, type VmSpec } from '@quorate/core/vms/vm';
 import * as z from 'zod';
 import { type CommittingRun, type DeclaredJobKind, defineJobKind, type JobKind, type UndoOf } from '../jobs/job-kind';
@@ -48,20 +48,13 @@ export const buildTaskJob = (
   payload: EnqueueJob['payload'] = {},
 ): EnqueueJob => buildVmJob(kind, { ...payload, name, vmId: id, project });
 
-/** Returns true if the error is transient. An explicit `data.isFinal` overrides the classification by error code. */
-export const isRetryableVmJobError = ({ code, data }: AppError): boolean =>
-  typeof data.isFinal === 'boolean'
-    ? !data.isFinal
-    : getErrorDefinition(code).http === 503 ||
-      ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'CLONE_SUSPENDED', 'REPOSITORY_LOCKED'].includes(code);
-
 /**
  * Awaits the work of a job whose permanent errors say what remains to be done. Such an error ends the job even after
  * its commit point, while a transient error is retried without a limit.
  */
 export const failOnFinalError = <T>(run: CommittingRun, work: Promise<T>): Promise<T> =>
   work.catch((error: unknown) => {
-    if (!run.signal.aborted && !isRetryableVmJobError(toAppError(error))) run.allowFailure('keep');
+    if (!run.signal.aborted && !isTransientError(toAppError(error))) run.allowFailure('keep');
     throw error;
   });
 
@@ -84,7 +77,7 @@ export const defineVmJobKind = <S extends z.ZodType, K extends BuiltInKind>(
     run: (payload, jobRun) =>
       declared.run(payload, jobRun).catch((thrown: unknown) => {
         const error = toAppError(thrown);
-        if (jobRun.signal.aborted || isRetryableVmJobError(error)) throw error;
+        if (jobRun.signal.aborted || isTransientError(error)) throw error;
         throw new AppError(error.code, {
           message: error.message,
           hint: error.hint,

@@ -56,7 +56,8 @@ export const describeJob = (job: Job, mayCancel: boolean): Task => {
 };
 
 /** Describes a start, a stop or another change of a VM that has no job. */
-export const describeVmChange = ({ id, name, kind, isFailed, percent, detail }: VmSummary['tasks'][number]): Task => {
+export const describeVmChange = (change: VmSummary['tasks'][number]): Task => {
+  const { id, name, kind, isFailed, percent, detail, startedBy = null, startedAt = null } = change;
   const state = isFailed ? 'failed' : 'running';
   return {
     ...TASK_DEFAULTS,
@@ -66,6 +67,8 @@ export const describeVmChange = ({ id, name, kind, isFailed, percent, detail }: 
     title: getJobTitle(kind, state),
     subject: { type: 'vm', name },
     state,
+    startedBy,
+    startedAt,
     ...(isFailed ? { failure: toFailure(detail ?? 'the change has failed') } : { detail, percent }),
   };
 };
@@ -78,7 +81,7 @@ export const VM_CHANGE_EVENTS: Partial<Record<EventType, string>> = {
 };
 
 /** Describes one of the `VM_CHANGE_EVENTS`. */
-export const describeEndedVmChange = ({ id, type, subject, at }: QuorateEvent): Task => {
+export const describeEndedVmChange = ({ id, type, subject, at, request }: QuorateEvent): Task => {
   const kind = VM_CHANGE_EVENTS[type] ?? type;
   return {
     ...TASK_DEFAULTS,
@@ -88,11 +91,13 @@ export const describeEndedVmChange = ({ id, type, subject, at }: QuorateEvent): 
     title: describeEndedJob(kind),
     subject: { type: 'vm', name: subject },
     state: 'succeeded',
+    startedBy: request?.by ?? null,
+    startedAt: request?.at ?? null,
     endedAt: at,
   };
 };
 
-/** Returns true if a job has recorded the event of an ended change, as the job of a failover does. */
+/** Returns true if a job covers the event of an ended change, as the job of a reboot does. */
 export const isPartOfJob = ({ kind, subject, endedAt }: Task, job: Task): boolean => {
   const atMs = Date.parse(endedAt ?? '');
   const isWithin = Date.parse(job.startedAt ?? '') <= atMs && (job.endedAt === null || atMs <= Date.parse(job.endedAt));

@@ -9,6 +9,7 @@ import { advice, step } from '@quorate/core/steps/advice';
 import { backupCalls } from '@quorate/core/vm-backups/backup-calls';
 import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { listFirmwareKinds } from '@quorate/core/vms/firmware';
+import { isTransientError } from '@quorate/core/vms/transient-error';
 import { getSlot } from '@quorate/core/vms/vm';
 import { getBackedUpDisks } from '@quorate/core/vms/vm-disks';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
@@ -28,7 +29,6 @@ import {
 import { getExcludedSlots, toBackupDevices } from '../resources/definitions/vm-backup-devices';
 import { type BackupSeries, toSeries } from '../resources/definitions/vm-backup-index';
 import { getScheduleName } from '../resources/definitions/vm-backup-policy';
-import { isRetryableVmJobError } from '../resources/vm-job';
 import { requireBackupBudgets } from './budgets';
 import { requestHealing, writeWithoutCorruptPacks } from './corruption';
 import type { BackupsDeps } from './deps';
@@ -158,7 +158,7 @@ const storeBackup = async (
     return completed;
   } catch (error) {
     // After an outage, the next attempt only has to write the manifest.
-    if (run.isCommitted() && isRetryableVmJobError(toAppError(error))) throw error;
+    if (run.isCommitted() && isTransientError(toAppError(error))) throw error;
     await rollBackBackup(deps, record, AbortSignal.timeout(CLEANUP_TIMEOUT_MS)).catch(
       warnAndContinue(deps.logger, 'failed to roll back a VM backup', { backup: record.id }),
     );

@@ -1,8 +1,9 @@
 /** Tests a destination before a policy or a schedule uses it. */
+
 import type { VmBackupDestination } from '@quorate/core/api/vm-backups';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { isTransientError } from '@quorate/core/vms/transient-error';
 import { withTimeout } from '@quorate/kit/abort';
-import { isRetryableVmJobError } from '../resources/vm-job';
 import type { BackupsDeps } from './deps';
 import { chooseLocation } from './locations';
 import { prepareRepository } from './repositories';
@@ -26,7 +27,7 @@ export const checkDestination = async (
   } catch (thrown) {
     signal.throwIfAborted();
     const error = toAppError(thrown);
-    if (!deadline.aborted && !isRetryableVmJobError(error)) throw error;
+    if (!deadline.aborted && !isTransientError(error)) throw error;
     throw new AppError('CONFLICT', {
       message: `nothing was saved, because the destination ${deadline.aborted ? 'did not respond' : `is unavailable: ${error.message}`}`,
       hint: 'Check that the hosts can reach the destination, or choose another destination.',

@@ -24,6 +24,7 @@ import { defineVmJobKind, type TaskPayload, TaskPayloadSchema } from '../resourc
 import { startFailoverLoop } from './ha/failover';
 import { checkTakeover } from './ha/takeover';
 import { createClaims } from './leases/claims';
+import type { ChangeHooks } from './lifecycle/changes';
 import { createCloudInitCheck, createCloudInitHandler, createCloudInitOperation } from './lifecycle/cloud-init';
 import { createGuestShutdown } from './lifecycle/cluster-shutdown';
 import { startConverging } from './lifecycle/converge';
@@ -37,7 +38,6 @@ import { startOperationCleanup } from './lifecycle/operation-cleanup';
 import { createPowerHandlers, createPowerOperations } from './lifecycle/power';
 import { createProvisioning } from './lifecycle/provision';
 import { createProvisioningHandlers } from './lifecycle/provision-tasks';
-import { createRebootHandler } from './lifecycle/reboot';
 import { createRenameOperations } from './lifecycle/rename';
 import { createReplaceHandler, withReplacement } from './lifecycle/replace';
 import { createSnapshotHandlers, createSnapshotOperations } from './lifecycle/snapshots';
@@ -108,7 +108,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   startComparingWithNodes(deps);
   const { scheduleReconcile, watch } = createReconciler(deps);
   const hooks = { sendNow: startConverging(deps), watch };
-  const { reboot, ...power } = createPowerOperations(deps, hooks);
+  const power = createPowerOperations(deps, hooks);
 
   // A cluster without nodes has no VMs, so it does not watch their claims and operations.
   const startFailover = lazy(() => startFailoverLoop(deps));
@@ -125,13 +125,14 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   links.onConnected(onLinked);
   for (const node of links.connectedNodes()) onLinked(node);
   registerNodeHandlers(deps, scheduleReconcile);
-  registerEvacuation(deps);
+  const drains = createDrainOperations(deps, power.stop);
+  registerEvacuation(deps, drains.drain);
 
-  const handlers = createTaskHandlers(deps, watch, power.start);
+  const handlers = createTaskHandlers(deps, hooks, power.start);
   return {
     deps,
     kinds: createTaskKinds(context, handlers),
-    drains: createDrainOperations(deps),
+    drains,
     countUnmanagedVms: (node: string): number => unmanaged.listOn(node).length,
     findUnmanagedReader: unmanaged.findBackupReader,
     guestShutdown: createGuestShutdown(deps),
@@ -161,12 +162,6 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
       planRebalance: (input: PlanRebalanceInput, signal: AbortSignal) => planRebalanceWithMethods(deps, input, signal),
       wait: (input: WaitForVmInput, signals: Parameters<typeof waitForChange>[2]) =>
         waitForChange(deps, input, signals),
-      reboot: async (...request: Parameters<typeof reboot>) => {
-        const task = await reboot(...request);
-        // If the start fails, reconciliation releases the memory that is allocated to the VM.
-        watch(task);
-        return task;
-      },
     },
   };
 };
@@ -174,18 +169,17 @@ export type VmsService = ReturnType<typeof startVmsService>;
 
 const createTaskHandlers = (
   deps: VmsDeps,
-  watch: ReturnType<typeof createReconciler>['watch'],
+  hooks: ChangeHooks,
   start: Parameters<typeof createRestoreInPlaceHandler>[1],
 ) => [
-  ...createProvisioningHandlers(deps, watch),
-  createImportHandler(deps, watch),
-  ...createPowerHandlers(deps),
+  ...createProvisioningHandlers(deps, hooks.watch),
+  createImportHandler(deps, hooks.watch),
+  ...createPowerHandlers(deps, hooks),
   ...createEditHandlers(deps),
   ...createDiskHandlers(deps),
   ...createSnapshotHandlers(deps),
   createDeleteHandler(deps),
   createReplaceHandler(deps),
-  createRebootHandler(deps),
   createRecoverHandler(deps),
   createRestoreInPlaceHandler(deps, start),
   createCloudInitHandler(deps),

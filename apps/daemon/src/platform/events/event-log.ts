@@ -23,7 +23,7 @@ type EventLogDeps = {
  * event appears only in the daemon's log.
  */
 export const createEventLog = (deps: EventLogDeps) => {
-  const compose = ({ type, subject, subjectId = null, project = null, detail }: NewEvent): QuorateEvent => {
+  const compose = ({ type, subject, subjectId = null, project = null, detail, request }: NewEvent): QuorateEvent => {
     const nowMs = deps.clock.now();
     return {
       v: 1,
@@ -35,6 +35,7 @@ export const createEventLog = (deps: EventLogDeps) => {
       subjectId,
       project,
       detail,
+      ...(request && { request }),
     };
   };
   const record: RecordEvent = (newEvent) => {

@@ -82,7 +82,7 @@ export const SizeFacts = ({ vm, actions }: VmPanelProps) => (
   </>
 );
 
-/** The time since the VM was last started, resumed or migrated. Only this component renders on the clock's ticks. */
+/** The time since the VM was last started or resumed. Only this component renders on the clock's ticks. */
 export const Uptime = ({ vm: { status } }: { readonly vm: Vm }) => {
   const nowMs = useNow();
   return status.state === 'running' && !status.isStale && status.since !== null

@@ -2,6 +2,7 @@
 
 import type { DrainNodeInput } from '@quorate/core/api/nodes';
 import type { Task } from '@quorate/core/api/tasks';
+import { isAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import { DowntimeConsentSchema } from '@quorate/core/vms/downtime';
 import * as z from 'zod';
@@ -15,6 +16,7 @@ import type { NodesApi } from './api';
 
 type DrainDeps = Pick<ServiceContext, 'operations'> & {
   readonly drains: Pick<VmsService['drains'], 'drain' | 'planDrain' | 'requireDrainConsent'>;
+  readonly vms: Pick<VmsService['vms'], 'wait'>;
   readonly nodes: Pick<NodesApi, 'get' | 'markDrained'>;
   readonly queue: Pick<JobQueue, 'jobs'>;
 };
@@ -27,6 +29,8 @@ export const DrainSchema = z.object({
   round: z.number().int(),
   /** The jobs of the current round that have not ended. */
   jobs: z.array(z.object({ name: z.string(), jobId: z.string() })),
+  /** The stops of the current round that are pending. */
+  stops: z.array(z.object({ name: z.string(), generation: z.number().int() })).optional(),
   hadBusyVms: z.boolean(),
   /** Why the latest attempt for a VM has failed, by the VM's name. */
   failures: z.record(z.string(), z.string()),
@@ -61,7 +65,7 @@ const defineDrain = (deps: DrainDeps): OperationDefinition<Drain> => {
   const startRound: Step<Drain>['run'] = async ({ data, startedBy }, { signal }) => {
     if ((await deps.nodes.get(data.name, signal)).status.state !== 'maintenance')
       return { kind: 'finish', state: 'canceled', notes: ['The host accepts VMs again.'] };
-    const { vms, tasks } = await deps.drains.drain(data, actAs(startedBy, signal));
+    const { vms, tasks, stops } = await deps.drains.drain(data, actAs(startedBy, signal));
     const jobs = tasks.map(({ name, jobId }) => ({ name, jobId }));
     const failures = Object.fromEntries(
       vms.flatMap(({ name, method, isRunning, reason }) =>
@@ -70,10 +74,16 @@ const defineDrain = (deps: DrainDeps): OperationDefinition<Drain> => {
     );
     return {
       kind: 'next',
-      changes: { round: data.round + 1, jobs, failures, hadBusyVms: vms.some(({ isBusy }) => isBusy) },
+      changes: {
+        round: data.round + 1,
+        jobs,
+        stops: stops.map(({ name, generation }) => ({ name, generation })),
+        failures,
+        hadBusyVms: vms.some(({ isBusy }) => isBusy),
+      },
     };
   };
-  const waitForJobs: Step<Drain>['run'] = async ({ data }, { signal }) => {
+  const waitForVms: Step<Drain>['run'] = async ({ data }, { signal }) => {
     const jobs: Drain['jobs'] = [];
     const failures = { ...data.failures };
     for (const entry of data.jobs) {
@@ -81,10 +91,18 @@ const defineDrain = (deps: DrainDeps): OperationDefinition<Drain> => {
       if (!isJobSettled(phase)) jobs.push(entry);
       else if (phase !== 'succeeded') failures[entry.name] = error?.message ?? 'its job was canceled';
     }
-    const changes = { jobs, failures };
-    return jobs.length === 0
-      ? { kind: 'next', changes }
-      : { kind: 'wait', detail: formatNames(jobs.map(({ name }) => name)), changes };
+    const stops: Drain['stops'] = [];
+    for (const stop of data.stops ?? []) {
+      // A VM that was deleted or renamed is left to the final check.
+      const progress = await deps.vms
+        .wait({ ...stop, waitMs: 0 }, { signal })
+        .catch((error: unknown) => (isAppError(error, 'NOT_FOUND') ? null : Promise.reject(error)));
+      if (progress?.state === 'pending') stops.push(stop);
+      else if (progress?.state === 'failed') failures[stop.name] = progress.message;
+    }
+    const changes = { jobs, stops, failures };
+    const names = [...jobs, ...stops].map(({ name }) => name);
+    return names.length === 0 ? { kind: 'next', changes } : { kind: 'wait', detail: formatNames(names), changes };
   };
   const checkNode: Step<Drain>['run'] = async ({ data }, { signal }) => {
     const { name, failures } = data;
@@ -113,7 +131,7 @@ const defineDrain = (deps: DrainDeps): OperationDefinition<Drain> => {
     schema: DrainSchema,
     steps: {
       start: { title: 'starting the migrations', timeoutMs: TIMEOUT_MS, run: startRound },
-      migrate: { title: 'waiting for the VMs to leave', timeoutMs: TIMEOUT_MS, run: waitForJobs },
+      migrate: { title: 'waiting for the VMs to leave', timeoutMs: TIMEOUT_MS, run: waitForVms },
       check: { title: 'checking the host', timeoutMs: TIMEOUT_MS, run: checkNode },
     },
   };

@@ -42,7 +42,7 @@ export const startNodeOperations = (
   });
   const api: NodesApi & { readonly drain: ReturnType<typeof registerDrain> } = {
     ...unguarded,
-    drain: registerDrain({ ...context, drains: vms.drains, nodes: unguarded, queue }),
+    drain: registerDrain({ ...context, drains: vms.drains, vms: vms.services.vms, nodes: unguarded, queue }),
     // A user cannot delete a node that replicated storage needs.
     delete: async (input, mutation) => {
       await requireNoStorage(input.name, mutation.signal, { isForced: input.force === true });

@@ -4,7 +4,6 @@
  * credit can start them immediately, and also stores pending outcomes. See ../DESIGN.md.
  */
 import { isAppError } from '@quorate/core/errors/app-error';
-import { FAILOVER_QUEUE } from '@quorate/core/jobs/built-in-kinds';
 import type { Compare, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { createBatcher } from '../store/batcher';
@@ -116,7 +115,7 @@ type Batch = {
 type WriterDeps = {
   readonly etcd: Pick<JobsEtcd, 'txn'>;
   /**
-   * Failover jobs and calls with a `Guard` use the separate channels, so that they never wait for the jobs of users.
+   * Calls with a `Guard` use the separate channels, so that they never wait for the jobs of users.
    */
   readonly channels: { readonly shared: readonly WriteChannel[]; readonly separate: readonly WriteChannel[] };
   readonly clock: Pick<Clock, 'now' | 'monotonic'>;
@@ -198,11 +197,9 @@ export const createWriter = (deps: WriterDeps): Writer => {
           'compares' in guard ? guard.compares : [...absentKeys.map(absent), ...(guard.conditions ?? [])];
         const cost = estimateCost(jobs, 'compares' in guard ? 0 : compares.length);
         const call = { jobs, cost, absentKeys, compares, ops: guard.ops, ids: [], resolve, reject };
-        const isFailover = jobs[0]?.record.queue === FAILOVER_QUEUE;
-        const isShared = !isFailover && 'absentKeys' in guard;
+        const isShared = 'absentKeys' in guard;
         if (isShared) joiners.recordCall();
-        if (isFailover) separate.unshift(call);
-        else (isShared ? shared : separate).push(call);
+        (isShared ? shared : separate).push(call);
         (isShared ? sharedBatcher : separateBatcher).wake();
       }),
     offerTo: (claimer) => {

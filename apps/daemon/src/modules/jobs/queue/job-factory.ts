@@ -11,7 +11,6 @@ import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { Compare, Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { MutationContext } from '../../../platform/store/txn';
-import type { Guard as BatchGuard } from '../lifecycle/enqueue';
 import { findIdempotencyRecord, findUnique } from '../store/changes-store';
 import type { StoredPayload } from '../store/payload-vault';
 import { findJob } from '../store/read-store';
@@ -132,11 +131,6 @@ const createJobWrites = ({ admitJob, engine, service, etcd, clock }: JobFactoryD
 
 export const createJobFactory = ({ engine, service, etcd, clock, ...checks }: JobFactoryDeps) => ({
   ...createJobWrites({ engine, service, etcd, clock, ...checks }),
-  /** Like `prepare`, for several jobs that are written in one transaction. `enqueue` returns their IDs in order. */
-  prepareAll: async (inputs: readonly JobRequest[], actorName: string) => {
-    const jobs = await Promise.all(inputs.map((input) => buildNewJob({ engine, clock }, input, actorName)));
-    return { enqueue: (guard: BatchGuard) => engine.enqueuer.enqueue(jobs, guard) };
-  },
   /** Binds a job from a user to its resource, if its kind has a `PayloadBinding`. Throws the errors of that binding. */
   bind: async <T extends KindAndPayload>(job: T, signal: AbortSignal): Promise<T> => {
     const binding = engine.kinds.get(job.kind)?.binding;

@@ -4,7 +4,7 @@ import { isWithin } from '@quorate/core/incidents/record';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import type { Clock } from '@quorate/kit/clock';
 import type { VmRecord, VmsStore } from '../../resources/definitions/vm';
-import { getOpenChange } from '../../vms/state/change-state';
+import { getOpenChange, isFailingOver } from '../../vms/state/change-state';
 import { isMissing, toReportedState } from '../../vms/state/status';
 
 type VmStatus = ReturnType<VmsStore['cache']['status']>;
@@ -32,6 +32,7 @@ const findOutageState = (vm: VmRecord, status: VmStatus): VmOutage['state'] | nu
   const task = vm.task?.isDone === false && vm.task.kind !== 'vm.start' ? vm.task.kind : undefined;
   // A migration or a snapshot does not explain why a guest has stopped.
   const mayStop = hasTaskTrait(task, 'createsVm') || hasTaskTrait(task, 'setsPowerState');
+  if (isFailingOver(vm)) return 'down';
   const isRequested = (state === 'stopped' ? mayStop : task !== undefined) || getOpenChange(vm)?.state === 'pending';
   return isRequested || (state === 'unknown' && vm.task?.isDone !== false) ? null : 'down';
 };

@@ -18,7 +18,7 @@ const ProgressSchema = z.discriminatedUnion('step', [
   z.object({ step: z.literal('changing-node') }),
   /** The successor of a replaced VM exists, so the replaced VM can no longer return. */
   z.object({ step: z.literal('deleting-vm') }),
-  /** A reboot has shut down the guest. Later attempts only start the VM. */
+  /** A reboot by version 0.6.0 has shut down the guest. Later attempts only start the VM. */
   z.object({ step: z.literal('restarting') }),
   /** Only `attempt` may commit the migration. */
   z.object({ step: z.literal('migrating'), attempt: z.string() }),

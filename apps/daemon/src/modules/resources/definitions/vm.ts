@@ -48,6 +48,8 @@ const SpecChangeSchema = ChangeResultSchema.extend({
   /** Null for an edit, which leaves the VM running or stopped as it is. */
   power: DesiredPowerSchema.nullable(),
   state: z.enum(['pending', ...ChangeResultSchema.shape.state.options]),
+  /** Who has requested the change, and when, in ISO 8601. `jobId` names a job that only waits for the result. */
+  request: z.object({ by: z.string(), at: z.string(), jobId: z.string().optional() }).optional(),
 });
 export type SpecChange = z.infer<typeof SpecChangeSchema>;
 
@@ -107,7 +109,7 @@ export const VmRecordSchema = z.object({
    * lost, and is not the actual state.
    */
   desired: DesiredSchema,
-  /** The latest start, stop or edit that needed no job. Its ID is derived from the request's idempotency key. */
+  /** The latest start, stop, reboot or edit. Its ID is derived from the request's idempotency key. */
   change: SpecChangeSchema.optional(),
   /**
    * Set if no node has confirmed the record since a restore, until the VM's next task or change. The record then follows
@@ -137,7 +139,7 @@ export const VmRecordSchema = z.object({
   /**
    * The VM's latest job, which is the only job that may change the VM. `isDone` means that the job has done its work.
    * `requestId` is derived from the idempotency key and identifies a retry of the same request.
-   * A restart by failover stores the task that it has `interrupted`, and returns the VM to that task afterward.
+   * Only version 0.6.0 writes `interrupted`: the task to which the VM returns after a failover's job.
    */
   task: TaskSchema.extend({ interrupted: TaskSchema.optional() }).nullable(),
 });

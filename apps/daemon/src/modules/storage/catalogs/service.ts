@@ -18,6 +18,7 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { isInService } from '@quorate/core/nodes/node';
 import { preferTrusted } from '@quorate/core/nodes/node-trust';
 import { advice, joinAdvice, step, withSteps } from '@quorate/core/steps/advice';
+import { isTransientError } from '@quorate/core/vms/transient-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { findClosestMatch } from '@quorate/kit/closest-match';
 import { downloadText } from '@quorate/kit/download-text';
@@ -32,7 +33,7 @@ import type { JobQueue } from '../../jobs/service';
 import type { NodesService } from '../../nodes/service';
 import { createCatalogsStore } from '../../resources/definitions/catalog';
 import { createPoolsStore } from '../../resources/definitions/pool';
-import { buildVmJob, defineVmJobKind, failOnFinalError, isRetryableVmJobError } from '../../resources/vm-job';
+import { buildVmJob, defineVmJobKind, failOnFinalError } from '../../resources/vm-job';
 import type { PoolsService } from '../pools/service';
 import { findLatestBuild } from './find-latest-build';
 
@@ -206,7 +207,7 @@ const toLookupError = (error: AppError, { name, attempt }: { readonly name: stri
     message: `cannot look up image ${name}: ${error.message}`,
     hint: advice`${hasOwnHint ? withSteps(error.hint, error.steps) : 'Retry later, or check the catalog.'} ${mirrorHint}`,
     cause: error.cause,
-    data: { ...error.data, isFinal: attempt >= MAX_LOOKUP_ATTEMPTS || !isRetryableVmJobError(error) },
+    data: { ...error.data, isFinal: attempt >= MAX_LOOKUP_ATTEMPTS || !isTransientError(error) },
   });
 };
 

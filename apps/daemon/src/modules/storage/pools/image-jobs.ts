@@ -13,6 +13,7 @@ import { LOCAL_POOL } from '@quorate/core/storage/pool-types';
 import { formatBytes } from '@quorate/core/text/format';
 import type { SourceFormat } from '@quorate/core/vms/image';
 import { IMAGE_HEADER_BYTES, validateImageHeader } from '@quorate/core/vms/image-header';
+import { isTransientError } from '@quorate/core/vms/transient-error';
 import { withTimeout } from '@quorate/kit/abort';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { openDownload } from '@quorate/kit/outgoing-request';
@@ -22,7 +23,6 @@ import { admitToProject } from '../../resources/admission/admission';
 import { requirePoolShare } from '../../resources/admission/pool-shares';
 import { getImageUsage } from '../../resources/admission/usage';
 import type { ImageRecord } from '../../resources/definitions/pool';
-import { isRetryableVmJobError } from '../../resources/vm-job';
 import { formatNames, getDirectories, listPools, type PoolsDeps, queryDirectory } from './deps';
 import { copyBeforeReady } from './image-redundancy';
 import { chooseImportTarget, importOnNode, isNodeImportAvailable, toImportPool } from './node-import';
@@ -155,7 +155,7 @@ export const importImage = async (
     return { name, ...content };
   } catch (thrown) {
     const error = toAppError(thrown);
-    if (!run.signal.aborted && !isRetryableVmJobError(error) && (await deleteFileAndRecord(deps, record, run)))
+    if (!run.signal.aborted && !isTransientError(error) && (await deleteFileAndRecord(deps, record, run)))
       deps.events.record({
         type: 'image.rejected',
         subject: name,

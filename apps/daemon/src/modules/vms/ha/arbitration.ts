@@ -14,7 +14,7 @@ import { createHaSuspensionStore, isFailoverSuspended } from '../../resources/de
 import { readShutdown } from '../../resources/definitions/shutdown';
 import { type ArbitratedClaim, createClaimsStore } from '../leases/claims-store';
 import { getRestartRequirements, readPlacementState } from '../placement/placement-state';
-import { getOpenChange } from '../state/change-state';
+import { getRequestedPowerState } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
 import { withCurrentNetworks } from '../state/network-settings';
 
@@ -189,7 +189,7 @@ const listMovableClaims = async (
     .flatMap(({ id }) => deps.store.cache.find('id', id))
     .map(({ value }) => value)
     .filter((record) => record.node === takeover.silence.node && record.desired === 'running')
-    .filter((record) => getOpenChange(record)?.power?.state !== 'stopped');
+    .filter((record) => getRequestedPowerState(record) !== 'stopped');
   const strandedIds = new Set<string>();
   for (const record of sortInTurns(wanted, ({ spec }) => spec)) {
     const requirements = getRestartRequirements((await withCurrentNetworks(deps, record, signal)).spec);

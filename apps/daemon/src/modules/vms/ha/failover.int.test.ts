@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { AppError } from '@quorate/core/errors/app-error';
 import { backupCalls } from '@quorate/core/vm-backups/backup-calls';
-import { claimRequests, MAX_CLAIMS_PER_RENEWAL, RESTART_LIMIT } from '@quorate/core/vms/claims';
+import { MAX_CLAIMS_PER_RENEWAL, RESTART_LIMIT } from '@quorate/core/vms/claims';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
@@ -100,7 +100,7 @@ const runVm = async (
 const untilRestartedOn = (node: string, spec: VmSpec) =>
   expect
     .poll(async () => [await readRecord(spec), await readClaimHolder(spec)], POLL_OPTIONS)
-    .toMatchObject([{ node, task: { kind: 'vm.start', isDone: true } }, node]);
+    .toMatchObject([{ node, change: { power: { cause: 'failover' }, state: 'applied' } }, node]);
 
 it('does not fail over to a node whose mount of the pool is unsafe', async () => {
   n2.haProblem = 'NFS 3';
@@ -403,18 +403,11 @@ describe('failover', () => {
       servedNodes.delete(node);
     };
     n1.registerHandlers = ({ handle }) => handle(backupCalls.awaitRestore, async () => ({ isComplete: false }));
-    n2.registerHandlers = ({ handle, callReplica }) => {
-      handle(backupCalls.awaitRestore, async () => ({ isComplete: false }));
-      handle(vmCalls.start, async ({ id, fence }, call) => {
-        n2.vms.set(id, { spec, fence, state: 'stopped' });
-        if (!servedNodes.has('n2')) {
-          failedStarts += 1;
-          throw new AppError('TIMEOUT', { message: 'the backup is unavailable' });
-        }
-        await callReplica(claimRequests.hold, { id, run: 'second', isHeld: false }, call.signal);
-        n2.vms.set(id, { spec, fence, state: 'running' });
-        return { id, state: 'running' as const, since: '', pid: null, detail: null, isRestartNeeded: false };
-      });
+    n2.registerHandlers = n1.registerHandlers;
+    n2.beforeApply = () => {
+      if (servedNodes.has('n2')) return;
+      failedStarts += 1;
+      throw new AppError('TIMEOUT', { message: 'the backup is unavailable' });
     };
     await startReplica(server.client, { nodes, backups: { copyRestore } }).hold('n1', firstRun(spec));
     await expect.poll(() => [...servedNodes], POLL_OPTIONS).toEqual(['n1']);
@@ -603,10 +596,9 @@ describe('failover', () => {
 
   it('reports failing starts, and retries them beyond the restart limit', async () => {
     n2.memoryBytes = 2 ** 29;
-    n1.registerHandlers = ({ handle }) =>
-      handle(vmCalls.start, async () => {
-        throw new AppError('QEMU_FAILED', { message: 'the storage is broken' });
-      });
+    n1.beforeApply = () => {
+      throw new AppError('QEMU_FAILED', { message: 'the storage is broken' });
+    };
     const { restartsMs } = atCrashLimit();
     const { spec, replica } = await runVm({}, { restartsMs, crashesMs: restartsMs.slice(1) });
     n1.vms.set(spec.id, { spec, fence: '1', state: 'crashed' });
@@ -619,6 +611,31 @@ describe('failover', () => {
     await untilRestartedOn('n2', spec);
     expect((await readRecord(spec))?.crashesMs).toHaveLength(RESTART_LIMIT.maxRestarts);
     await expect.poll(() => readScheduled(spec), POLL_OPTIONS).toBeUndefined();
+  });
+
+  it('repeats a start that fails with a transient error, and counts one restart', async () => {
+    const errors = [new AppError('TIMEOUT', { message: 'the pool is slow' })];
+    n2.beforeApply = () => (errors.length === 0 ? undefined : Promise.reject(errors.pop()));
+    const { spec } = await runVm();
+    n1.isAlive = false;
+    await expireLease(spec);
+    await untilRestartedOn('n2', spec);
+    expect([errors, await readEvents('vm.restarted'), await readEvents('vm.failed')]).toEqual([
+      [],
+      [expect.any(String)],
+      [],
+    ]);
+  });
+
+  it('chooses another node if a live node never tries the start', async () => {
+    const converge = vi.fn(async () => ({ staleIds: [] }));
+    n1.registerHandlers = ({ handle }) => handle(vmCalls.converge, converge);
+    const { spec, replica } = await runVm();
+    n1.vms.set(spec.id, { spec, fence: '1', state: 'crashed' });
+    await expireLease(spec);
+    await expect.poll(() => converge.mock.calls.length, POLL_OPTIONS).toBeGreaterThan(1);
+    replica.skipTime(30_000);
+    await untilRestartedOn('n2', spec);
   });
 
   it('restarts a VM that version 0.5.0 has given up on', async () => {

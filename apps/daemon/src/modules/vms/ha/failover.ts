@@ -9,7 +9,7 @@ import { isShuttingDown } from '@quorate/core/hosts/shutdown';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { decideRestart, listRecentRestarts, type UnclaimedVm } from '@quorate/core/vms/claims';
 import { createStartBarrier, sortInTurns } from '@quorate/core/vms/start-order';
-import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
+import { hasTaskTrait, survivesFailover } from '@quorate/core/vms/task-kinds';
 import { runLoop } from '@quorate/kit/loop';
 import {
   createHaSuspensionStore,
@@ -18,7 +18,7 @@ import {
 } from '../../resources/definitions/ha-suspension';
 import { readShutdown } from '../../resources/definitions/shutdown';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
-import { getOpenChange } from '../state/change-state';
+import { getRequestedPowerState, isFailingOver } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
 import { isBootDiskMissing } from '../state/disk-use';
 import { findFormerWriter, findOldWriter } from '../state/old-writers';
@@ -27,6 +27,7 @@ import { planStartOrder } from '../state/start-order';
 import { getPendingJob, isJobActive } from '../state/tasks';
 import { cancelWaitingTask, canYieldToRestart, isWaitingTask } from '../state/waiting-task';
 import { startArbitration } from './arbitration';
+import { createOpenStartCheck } from './open-starts';
 import { type Restart, restartVms, updateUnclaimedVm } from './restart-vms';
 import {
   GIVEN_UP_TEXTS,
@@ -60,6 +61,7 @@ type Failover = {
    * When each stranded VM is placed again, in monotonic milliseconds, so that other events do not repeat the search.
    */
   readonly retryAtMs: WeakMap<VmResource, number>;
+  readonly checkOpenStart: ReturnType<typeof createOpenStartCheck>;
   /** Says whether a node still has time to reconnect after an outage. */
   readonly isAwaited: (node: string) => boolean;
 };
@@ -83,8 +85,14 @@ type NodeView = {
 export const startFailoverLoop = (deps: VmsDeps): void => {
   const { logger, signal } = deps;
   const unclaimed = startUnclaimedVmTracker(deps, () => loop.wake());
-  const failover: Failover = { unclaimed, retryAtMs: new WeakMap(), isAwaited: deps.startReconnectWait() };
-  startArbitration(deps, failover.isAwaited);
+  const isAwaited = deps.startReconnectWait();
+  const failover: Failover = {
+    unclaimed,
+    retryAtMs: new WeakMap(),
+    checkOpenStart: createOpenStartCheck(deps),
+    isAwaited,
+  };
+  startArbitration(deps, isAwaited);
   let nextCheckMs = IDLE_DELAY_MS;
   const run = async (runSignal: AbortSignal): Promise<void> => {
     await deps.untilServing(runSignal);
@@ -108,7 +116,7 @@ export const startFailoverLoop = (deps: VmsDeps): void => {
  */
 const checkUnclaimedVms = async (
   deps: VmsDeps,
-  { unclaimed, retryAtMs, isAwaited }: Failover,
+  { unclaimed, retryAtMs, checkOpenStart, isAwaited }: Failover,
   signal: AbortSignal,
 ): Promise<number> => {
   if (unclaimed.list().length === 0) return IDLE_DELAY_MS;
@@ -147,6 +155,10 @@ const checkUnclaimedVms = async (
     if (mayReturn(vm.value.node)) return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: true };
     const waitMs = (retryAtMs.get(vm) ?? 0) - deps.clock.monotonic();
     if (waitMs > 0) return { nextCheckMs: waitMs };
+    if (isLeftToChange(vm.value, view)) {
+      await checkOpenStart(vm, () => isDownOnLiveNode(vm.value, view), signal);
+      return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: isRecentRestart(deps, vm.value) };
+    }
     return checkVm(deps, { stored: vm, view, shutdownId: powerOn?.id }, signal);
   };
 
@@ -209,20 +221,28 @@ const createNodeView = (deps: VmsDeps, nodes: readonly NodeInfo[], signal: Abort
       const statuses = (await query).get(node);
       return statuses === undefined ? 'silent' : (statuses.get(spec.id)?.state ?? 'absent');
     },
-    hasCrashed: async ({ node, spec, task }) => {
+    hasCrashed: async (record) => {
+      const { node, spec } = record;
       // After a failed start, the node can still report an earlier crash.
-      if (task?.kind === 'vm.start' && !task.isDone) return false;
+      if (hasFailedToStart(record)) return false;
       const status = (await queries.get(node))?.get(node)?.get(spec.id);
       return status?.state === 'crashed' && !status.isHostFault;
     },
   };
 };
 
-/** A pending start is left to its node while that node is alive. A pending stop needs no node (see converge.ts). */
+/** An open start is left to its node while that node is alive. An open stop needs no node (see converge.ts). */
 const isLeftToChange = (record: VmRecord, view: NodeView): boolean => {
-  const requested = getOpenChange(record)?.power?.state;
+  const requested = getRequestedPowerState(record);
   return requested === 'stopped' || (requested === 'running' && view.isAlive(record.node));
 };
+
+/** Later VMs wait only for a restart, and for at most one lease period. */
+const isRecentRestart = ({ clock, config }: VmsDeps, record: VmRecord): boolean =>
+  isFailingOver(record) && Math.abs(clock.now() - (record.restartsMs?.at(-1) ?? 0)) < config.node.lease;
+
+const hasFailedToStart = ({ change }: VmRecord): boolean =>
+  change?.power?.state === 'running' && change.state !== 'applied';
 
 const isDownOnLiveNode = async (record: VmRecord, view: NodeView): Promise<boolean> =>
   view.isAlive(record.node) && DOWN_STATES.includes(await view.fetchState(record));
@@ -234,9 +254,8 @@ const isWorking = async (job: Job | null, record: VmRecord, view: NodeView): Pro
 const checkVm = async (deps: VmsDeps, check: VmCheck, signal: AbortSignal): Promise<CheckResult> => {
   const { stored, view } = check;
   const { value: record } = stored;
-  if (isLeftToChange(record, view)) return { nextCheckMs: SHORT_DELAY_MS };
   const job = await getPendingJob(deps, record, signal);
-  await reportFailingStart(deps, { vm: stored, job }, signal);
+  await reportFailingStart(deps, stored, signal);
   if (isWaitingTask(deps, job) && (await isDownOnLiveNode(record, view))) {
     await cancelWaitingTask(deps, job, signal);
     return { nextCheckMs: SHORT_DELAY_MS };
@@ -247,12 +266,8 @@ const checkVm = async (deps: VmsDeps, check: VmCheck, signal: AbortSignal): Prom
     job: (await isWorking(job, record, view)) ? 'alive' : 'ended',
   };
   const nowMs = deps.clock.now();
-  // Later VMs wait only for a restart, and for at most one lease period.
-  const isRestarting =
-    task?.kind === 'vm.start' && Math.abs(nowMs - (record.restartsMs?.at(-1) ?? 0)) < deps.config.node.lease;
   // The decision would be to wait, so the node does not have to be queried.
-  if (view.isAlive(record.node) && task?.job === 'alive')
-    return { nextCheckMs: SHORT_DELAY_MS, blocksLaterVms: isRestarting };
+  if (view.isAlive(record.node) && task?.job === 'alive') return { nextCheckMs: SHORT_DELAY_MS };
   const state = await view.fetchState(record);
   const hasDisks = !(await isCreatingDisks(deps, record, signal));
   const powerOn = planPowerOn(check, state, nowMs);
@@ -274,11 +289,11 @@ const checkVm = async (deps: VmsDeps, check: VmCheck, signal: AbortSignal): Prom
     return { nextCheckMs: LONG_DELAY_MS };
   const committedJob = openTask?.isCommitted ? job : null;
   if (decision === 'start' && !isInterruptedRevert(deps, committedJob, view.getLostAtMs(record.node))) {
-    const interrupted = openTask === null ? undefined : findInterruptedTask(openTask, job);
+    const past = { ...counts, task: findSurvivingTask(openTask, job), hasFailedToStart: hasFailedToStart(record) };
     const writers = { view: deps.writers.peek(), vm: record };
     const oldWriter =
       state === 'lost' ? await findOldWriter(deps, writers, signal) : findFormerWriter(writers.view, record);
-    return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, ...counts, interrupted, powerOn, oldWriter } };
+    return { nextCheckMs: LONG_DELAY_MS, restart: { stored, state, ...past, powerOn, oldWriter } };
   }
   return leaveStopped(deps, { stored, givenUpReason: GIVEN_UP_REASONS[decision] }, signal);
 };
@@ -302,15 +317,13 @@ const planPowerOn = (
 ): Restart['powerOn'] | 'wait' => {
   if (shutdownId === undefined || state !== 'stopped') return undefined;
   if (value.powerOn?.shutdownId !== shutdownId) return { shutdownId, atMs: nowMs };
-  if (value.task?.isDone !== false) return undefined;
+  if (!hasFailedToStart(value)) return undefined;
   return Math.abs(nowMs - value.powerOn.atMs) < POWER_ON_RETRY_MS ? 'wait' : { shutdownId, atMs: nowMs };
 };
 
-/** Returns the task that must finish or be undone after a restart. An earlier restart passes its task on. */
-const findInterruptedTask = (task: NonNullable<VmRecord['task']>, job: Job | null): Restart['interrupted'] => {
-  const continues = hasTaskTrait(task.kind, 'survivesPowerOff') || hasTaskTrait(task.kind, 'createsVm');
-  return task.interrupted ?? (continues && isJobActive(job) ? task : undefined);
-};
+/** Returns the task that must finish or be undone after a restart. */
+const findSurvivingTask = (task: VmRecord['task'], job: Job | null): VmRecord['task'] =>
+  task?.interrupted ?? (survivesFailover(task?.kind) && isJobActive(job) ? task : null);
 
 /** The step ends with a write of the VM's record, so a restart that is based on an older record cannot commit. */
 const isCreatingDisks = async ({ store }: VmsDeps, { spec, task }: VmRecord, signal: AbortSignal): Promise<boolean> => {

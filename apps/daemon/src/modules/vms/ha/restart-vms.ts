@@ -1,23 +1,22 @@
-/** Places several unclaimed HA VMs in one plan, and starts their jobs in one transaction. */
+/** Places several unclaimed HA VMs in one plan, and records their starts in one transaction. */
 
+import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
-import { FAILOVER_QUEUE } from '@quorate/core/jobs/built-in-kinds';
 import type { NetworkPlan } from '@quorate/core/networks/network';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import type { UnclaimedVm } from '@quorate/core/vms/claims';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { commit, grantLease } from '../../../platform/store/txn';
-import type { StoredVm, VmRecord } from '../../resources/definitions/vm';
-import { buildTaskJob } from '../../resources/vm-job';
+import type { StoredVm, VmRecord, VmResource } from '../../resources/definitions/vm';
 import {
   getRequirements,
   getRestartRequirements,
   type PlacementState,
   readPlacementState,
 } from '../placement/placement-state';
-import { withoutOpenChange } from '../state/change-state';
+import { buildChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
 import { withNetworks } from '../state/network-settings';
 import type { OldWriter } from '../state/old-writers';
@@ -25,14 +24,16 @@ import { reportStrandedVms } from './unclaimed-vms';
 
 /** A VM to restart. `restartsMs` includes the time of this restart, unless `powerOn` is set. */
 export type Restart = {
-  readonly stored: StoredVm;
+  readonly stored: VmResource;
   readonly state: UnclaimedVm['state'];
   readonly restartsMs: number[];
   readonly crashesMs: number[];
   /** Set if the VM starts after a cluster shutdown. */
   readonly powerOn?: VmRecord['powerOn'];
-  /** The task that gets the VM back after the restart. */
-  readonly interrupted?: NonNullable<VmRecord['task']>['interrupted'];
+  /** The task that continues after the restart. */
+  readonly task: VmRecord['task'];
+  /** True if the VM's latest start has not succeeded. */
+  readonly hasFailedToStart: boolean;
   /** Lists the VMs that have an earlier turn, but still wait for their start order. Their capacity stays free. */
   readonly listAhead?: () => readonly StoredVm[];
   /** Why the restart must wait for the VM's old host. */
@@ -41,7 +42,7 @@ export type Restart = {
 type Stranded = { readonly stored: StoredVm; readonly message: string; readonly oldWriter?: OldWriter };
 type PlacedRestart = Restart & { readonly record: VmRecord };
 
-/** A restart writes a record, an event and a job, and the job queue writes at most `LANE_OPS_MAX` operations. */
+/** Limits the size of a transaction, and the time until the first VMs of a large node start. */
 const MAX_RESTARTS_PER_TRANSACTION = 25;
 /** How long a replica that dies during a failover can keep other changes waiting. */
 const RESERVATION_SECONDS = 5;
@@ -222,8 +223,8 @@ const findUnsafeMount = (spec: VmSpec, node: NodeInfo | undefined): string | nul
 };
 
 /** After repeated failures, the current node is the last choice. A reboot of its host is no such failure. */
-const prefersFormerNode = ({ powerOn, restartsMs, state, stored }: Restart): boolean =>
-  powerOn !== undefined || restartsMs.length === 1 || (state === 'stopped' && stored.value.task?.isDone !== false);
+const prefersFormerNode = ({ powerOn, restartsMs, state, hasFailedToStart }: Restart): boolean =>
+  powerOn !== undefined || restartsMs.length === 1 || (state === 'stopped' && !hasFailedToStart);
 
 /**
  * After an outage, all VMs would start on the first node that sees their pool. A node that has lost a pool under a running
@@ -237,16 +238,17 @@ const waitsForFormerNode = ({ state, stored }: Restart, former: NodeInfo | undef
 };
 
 /**
- * Writes the records, events and jobs. Returns false if a VM has changed or has a claim, or if the plan is outdated.
+ * Writes the records and events. Returns false if a VM has changed or has a claim, or if the plan is outdated.
  */
 const commitRestarts = async (
-  { claims, events, generation, queue, store }: VmsDeps,
+  deps: VmsDeps,
   { placed, cluster }: { readonly placed: readonly PlacedRestart[]; readonly cluster: PlacementState },
   signal: AbortSignal,
 ): Promise<boolean> => {
+  const { claims, events, store } = deps;
   const { allocationGuard } = cluster.inventory;
   const getNode = (node: string) => cluster.nodes.find(({ name }) => name === node);
-  // The job of a start after a cluster shutdown records `vm.started`.
+  // A start on the same node after a cluster shutdown is not a restart.
   const restarted = placed.filter(({ powerOn, record, stored }) => !powerOn || record.node !== stored.value.node);
   const eventPuts = await Promise.all(
     restarted.map(({ stored, state, record: { spec, node } }) => {
@@ -260,27 +262,33 @@ const commitRestarts = async (
       return events.toPut({ type: 'vm.restarted', ...toVmSubject(spec), detail }, signal);
     }),
   );
-  const jobs = placed.map(({ record }) => ({ ...buildTaskJob('vm.start', record.spec), queue: FAILOVER_QUEUE }));
-  const { enqueue } = await queue.jobFactory.prepareAll(jobs, SYSTEM_ACTOR);
   const compares = placed.flatMap(({ stored, record: { spec } }) => [
     store.unchanged(spec.name, stored.modRevision),
     claims.unclaimed(spec.id),
   ]);
-  const jobIds = await enqueue({
+  const puts = placed.map((restart) => store.put(withStart(restart, deps.clock.now())));
+  const txn = {
     compares: [...compares, ...allocationGuard.compares],
-    ops: (ids) => {
-      const puts = placed.map(({ record, interrupted }, index) => {
-        const task = { jobId: ids[index] ?? '', kind: 'vm.start', isDone: false, requestId: '', generation };
-        return store.put({
-          ...withoutOpenChange(record),
-          unconfirmedAbove: undefined,
-          task: { ...task, interrupted },
-        });
-      });
-      return [...puts, ...allocationGuard.then, ...eventPuts];
-    },
+    then: [...puts, ...allocationGuard.then, ...eventPuts],
+  };
+  return (await commit(deps, txn, { signal })).ok;
+};
+
+const withStart = ({ stored, record, task }: PlacedRestart, nowMs: number): VmRecord => {
+  const start = buildChange(stored, {
+    id: randomBytes(8).toString('hex'),
+    power: { state: 'running', cause: 'failover' },
+    request: { by: SYSTEM_ACTOR, at: new Date(nowMs).toISOString() },
   });
-  return jobIds !== null;
+  // The start also applies an earlier change, so a client that waits for that change follows the start.
+  const { generation } = record.change === undefined || record.change.state === 'applied' ? start : record.change;
+  return {
+    ...record,
+    unconfirmedAbove: undefined,
+    change: { ...start, generation },
+    // An undo of the task must not return the VM to its former node.
+    task: task && { ...task, before: task.before && { ...task.before, node: record.node } },
+  };
 };
 
 const restartReason = (state: UnclaimedVm['state'], node: string, lostPool?: string): string => {

@@ -3,9 +3,7 @@
  * also maintains their `Scheduled` condition, and their state while their node is lost.
  */
 
-import type { Job } from '@quorate/core/api/jobs';
 import { type Condition, withCondition } from '@quorate/core/resources/metadata';
-import { MAX_CHANGE_ERROR_LENGTH } from '@quorate/core/vms/change-result';
 import { RESTART_LIMIT } from '@quorate/core/vms/claims';
 import { OLD_WRITER } from '@quorate/core/vms/unmet-spec';
 import { hasProcess } from '@quorate/core/vms/vm';
@@ -14,14 +12,11 @@ import { startReconciler } from '../../../platform/resources/reconciler';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
 import type { VmsDeps } from '../state/deps';
 import { toStoppedStatus } from '../state/status';
-import { isJobActive } from '../state/tasks';
 
 const WATCH_BACKOFF = { baseMs: 300, maxMs: 3_000 };
 const SCHEDULED = 'Scheduled';
 const NO_SUITABLE_NODE = 'NoSuitableNode';
 const START_FAILING = 'StartFailing';
-/** The attempts of about half a minute. A start often has to wait for a shorter time. */
-const REPORT_AFTER_ATTEMPTS = 8;
 const FENCED_DETAIL = "the VM's host did not respond within the HA failover delay";
 
 /** Completes the sentence "VM NAME ..." for each reason why failover leaves a VM stopped. */
@@ -107,15 +102,11 @@ export const reportStrandedVms = (
   return updateConditions(deps, new Map(updates), signal);
 };
 
-/** Sets `Scheduled` to false if `job` is a start of the VM that has failed or keeps failing. */
-export const reportFailingStart = async (
-  deps: VmsDeps,
-  { vm, job }: { readonly vm: VmResource; readonly job: Job | null },
-  signal: AbortSignal,
-): Promise<void> => {
-  if (job?.kind !== 'vm.start' || !job.error || vm.value.isStranded) return;
-  if (isJobActive(job) && job.attempts < REPORT_AFTER_ATTEMPTS) return;
-  const message = `HA keeps trying to start the VM. The last attempt on host ${vm.value.node} failed: ${job.error.message.slice(0, MAX_CHANGE_ERROR_LENGTH)}`;
+/** Sets `Scheduled` to false if the VM's latest start has failed. */
+export const reportFailingStart = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): Promise<void> => {
+  const { change, isStranded, node } = vm.value;
+  if (change?.power?.cause !== 'failover' || change.error === null || isStranded) return;
+  const message = `HA keeps trying to start the VM. The last attempt on host ${node} failed: ${change.error.message}`;
   if (deps.store.cache.status(vm.name).conditions.some((condition) => condition.message === message)) return;
   const condition = { type: SCHEDULED, status: 'false', reason: START_FAILING, message } as const;
   const update: ConditionsUpdate = (conditions) => withCondition(conditions, condition, deps.clock.now());

@@ -10,9 +10,9 @@ import type { TaskKindName } from '@quorate/core/vms/task-kinds';
 import type { Op } from '@quorate/etcd/api';
 import { requireConsent } from '../../../platform/consent/consent';
 import { commit, joinTxns } from '../../../platform/store/txn';
-import { requireHostNotReplaced, type SpecChange, type VmRecord } from '../../resources/definitions/vm';
+import { requireHostNotReplaced, type VmRecord } from '../../resources/definitions/vm';
 import { admitVm, requireAllowedOnHold } from '../state/admission';
-import { getOpenChange } from '../state/change-state';
+import { buildChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm, toAuditSubject } from '../state/describe';
 import {
@@ -81,7 +81,7 @@ const writeChange = async <Input extends Named>(
   const { name } = input;
   const { signal } = context;
   const found = await findVm(deps, name, signal);
-  const { value: current, metadata, modRevision } = found;
+  const { value: current, modRevision } = found;
   context.audit?.change(toAuditSubject(current.spec));
   if (current.change?.id === id) {
     if (kind === 'vm.edit') context.audit?.change({ after: toAuditedVm(current) });
@@ -110,15 +110,14 @@ const writeChange = async <Input extends Named>(
   const guard = joinTxns(admission, await requireConsent(context, { ...planned.effects, consequences }));
   context.audit?.change({ ...planned.audited });
 
-  const generation = metadata.generation + 1;
-  const desiredPower = power ?? getOpenChange(current)?.power ?? null;
-  const change: SpecChange = { id, generation, power: desiredPower, state: 'pending', error: null };
+  const request = { by: context.actor.name, at: new Date(deps.clock.now()).toISOString() };
+  const change = buildChange(found, { id, power, request });
   // Removing the task also ends a job that the request takes over.
   const isForced = power?.state === 'stopped' && power.isForced;
   const task = isForced && (await outlastsForcedStop(deps, current, signal)) ? current.task : null;
   const put = store.put({ ...record, unconfirmedAbove: undefined, change, task });
   const compares = [store.unchanged(name, modRevision), ...guard.compares, ...receipt.absent()];
-  const result = { name, node: record.node, generation, jobId: null };
+  const result = { name, node: record.node, generation: change.generation, jobId: null };
   const then = [put, ...ops, ...guard.then, ...receipt.put(result)];
   if (!(await commit(deps, { compares, then }, { signal })).ok) return 'retry';
   return { ...result, ...(warnings?.length ? { warnings } : {}) };

@@ -9,8 +9,9 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vites
 import { createEventsStore } from '../../../platform/events/store';
 import { createReceipts } from '../../../platform/idempotency/receipts';
 import { createResources } from '../../../platform/resources/resource-store';
-import { createVmsStore, type VmRecord } from '../../resources/definitions/vm';
+import { createVmsStore, type VmRecord, type VmResource } from '../../resources/definitions/vm';
 import { createClaimsStore } from '../leases/claims-store';
+import { startTask } from '../state/tasks';
 import { type FakeNode, fakeNode, runSignedVm, SHARED_POOL, startReplica } from '../testing/fake-nodes';
 
 const { signal } = new AbortController();
@@ -307,11 +308,80 @@ describe('a change of an HA VM', () => {
 
   it('leaves a failed start to failover', async () => {
     const { id } = await recordVm('stopped', { ha: true });
-    n1.beforeApply = failWith('QEMU_FAILED', 'QEMU has exited');
+    n1.beforeApply = ({ power }) => (power?.cause ? undefined : failWith('QEMU_FAILED', 'QEMU has exited')());
     const replica = start();
-    await replica.vms.start(WEB, request());
-    await expect.poll(readRecord, POLL_OPTIONS).toMatchObject({ task: { kind: 'vm.start', isDone: true } });
+    const started = await replica.vms.start(WEB, request());
+    await expect.poll(() => waitFor(replica, started), POLL_OPTIONS).toMatchObject({ state: 'applied' });
     expect(n1.vms.get(id)?.state).toBe('running');
     expect(await readConverged(replica)).toMatchObject({ status: 'true' });
   });
+});
+
+const untilJob = ({ jobs }: Replica, jobId: string, expected: object) =>
+  expect.poll(() => jobs.show(jobId, signal), POLL_OPTIONS).toMatchObject(expected);
+
+it('records who has requested a start, and when, in its event', async () => {
+  await recordVm('stopped');
+  const replica = start();
+  await waitFor(replica, await replica.vms.start(WEB, request()));
+  const { events } = await createEventsStore(server.client).page({ limit: 1 });
+  expect(events).toMatchObject([{ type: 'vm.started', request: { by: 'ada', at: expect.any(String) } }]);
+});
+
+describe('a reboot', () => {
+  it.each([false, true])('is one stop and one start, and keeps the VM allocated (HA: %s)', async (ha) => {
+    await recordVm('running', { ha });
+    const replica = start();
+    start();
+    const steps: unknown[] = [];
+    n1.beforeApply = async ({ changeId, power }) => {
+      const { spec, status } = await replica.vms.get('web', signal);
+      steps.push([changeId, power?.state, (await readRecord())?.desired, spec.powerState, status.task?.kind].join());
+    };
+    const { jobId } = await replica.vms.reboot(WEB, request());
+    await untilJob(replica, jobId, { phase: 'succeeded' });
+    expect([...new Set(steps)].slice(0, 2)).toEqual([
+      `${jobId},stopped,running,running,vm.reboot`,
+      `${jobId}-start,running,running,running,vm.reboot`,
+    ]);
+    expect(await readEventTypes()).toEqual(['vm.rebooted']);
+  });
+
+  it.each([
+    ['stopped', 'VM_SHUTDOWN_TIMEOUT', 'no luck', 'running'],
+    ['running', 'QEMU_FAILED', 'VM web was shut down, but has not started: no luck', 'stopped'],
+  ] as const)('fails its job if the VM cannot be %s', async (failing, code, message, state) => {
+    const { id } = await recordVm('running');
+    n1.beforeApply = ({ power }) => (power?.state === failing ? failWith(code, 'no luck')() : undefined);
+    const replica = start();
+    await untilJob(replica, (await replica.vms.reboot(WEB, request())).jobId, {
+      phase: 'failed',
+      error: { code, message },
+    });
+    expect([n1.vms.get(id)?.state, (await readRecord())?.desired]).toEqual([state, 'running']);
+  });
+
+  it('continues if a replica of version 0.6.0 has stored the result of its stop', async () => {
+    const { id } = await recordVm('running');
+    n1.beforeApply = async ({ power }) => {
+      const { change, ...record } = (await readRecord()) ?? expect.unreachable();
+      if (power?.state === 'stopped' && change?.power?.state === 'stopped')
+        await writeRecord({ ...record, desired: 'stopped', change: { ...change, state: 'applied' } });
+    };
+    const replica = start();
+    await untilJob(replica, (await replica.vms.reboot(WEB, request())).jobId, { phase: 'succeeded' });
+    expect([n1.vms.get(id)?.state, (await readRecord())?.desired]).toEqual(['running', 'running']);
+  });
+});
+
+it.each([
+  ['vm.start', 'stopped', {}, 'running'],
+  ['vm.stop', 'running', { waitMs: 1_000, isForced: false }, 'stopped'],
+] as const)('finishes a %s job of version 0.6.0', async (kind, from, payload, to) => {
+  const { id } = await recordVm(from);
+  const replica = start();
+  const plan = async (found: VmResource | null) => ({ records: [found ?? expect.unreachable()] as const, payload });
+  const { jobId } = await startTask(replica.deps, { ...WEB, kind, plan }, request());
+  await untilJob(replica, jobId, { phase: 'succeeded' });
+  expect([n1.vms.get(id)?.state, await readRecord()]).toMatchObject([to, { desired: to, task: null }]);
 });

@@ -4,10 +4,9 @@
  */
 
 import { isAppError } from '@quorate/core/errors/app-error';
-import { toVmSubject } from '@quorate/core/events/event';
+import { type NewEvent, toVmSubject } from '@quorate/core/events/event';
 import type { ChangeResult } from '@quorate/core/vms/change-result';
 import { toChangeError } from '@quorate/core/vms/change-result';
-import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import { type DesiredVm, MAX_CHANGED_VMS, vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { type Backoff, createBackoff } from '@quorate/kit/backoff';
@@ -15,7 +14,7 @@ import { startReconciler } from '../../../platform/resources/reconciler';
 import { commit } from '../../../platform/store/txn';
 import type { SpecChange, VmReport, VmResource } from '../../resources/definitions/vm';
 import { hasLostItsNode } from '../ha/lost-node';
-import { findNewResult, getOpenChange, withResult } from '../state/change-state';
+import { findNewResult, getOpenChange, mayApplyChange, withResult } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
 import { requireNotRunningElsewhere } from '../state/running-elsewhere';
 import { readSigner } from '../state/signed-records';
@@ -25,7 +24,11 @@ const CALL_TIMEOUT_MS = 5_000;
 /** The replica that accepted a change sends it immediately. The others wait this long, and usually send nothing. */
 const STANDBY_DELAY_MS = 1_000;
 /** How often a change is sent again. Each repetition of a failed change causes a new attempt on the node. */
-const RESEND_BACKOFF = { pending: { baseMs: 1_000, maxMs: 5_000 }, retrying: { baseMs: 2_000, maxMs: 60_000 } };
+const RESEND_BACKOFF = {
+  pending: { baseMs: 1_000, maxMs: 5_000 },
+  retrying: { baseMs: 2_000, maxMs: 60_000 },
+  retryingFailover: { baseMs: 500, maxMs: 10_000 },
+};
 
 type OpenVm = { readonly vm: VmResource; readonly change: SpecChange };
 /** When this replica sends a change next, in monotonic milliseconds. */
@@ -44,10 +47,11 @@ export const startConverging = (deps: VmsDeps): ((node: string) => void) => {
     const nowMs = clock.monotonic();
     const next = new Map<string, Schedule>();
     const dueIds = new Set<string>();
-    for (const { id, state } of open.map(({ change }) => change)) {
+    for (const { id, state, power } of open.map(({ change }) => change)) {
       let schedule = schedules.get(node)?.get(id);
       if (schedule?.state !== state) {
-        const backoff = createBackoff(state === 'pending' ? RESEND_BACKOFF.pending : RESEND_BACKOFF.retrying);
+        const retrying = power?.cause === 'failover' ? RESEND_BACKOFF.retryingFailover : RESEND_BACKOFF.retrying;
+        const backoff = createBackoff(state === 'pending' ? RESEND_BACKOFF.pending : retrying);
         schedule = { state, backoff, dueAtMs: nowMs + (state === 'pending' ? STANDBY_DELAY_MS : backoff.next()) };
       }
       if (schedule.dueAtMs <= nowMs || (isUrgent && state === 'pending')) {
@@ -80,8 +84,12 @@ export const startConverging = (deps: VmsDeps): ((node: string) => void) => {
     urgentNodes.add(node);
     request(node);
   };
-  store.subscribe(({ after }) => {
-    if (after !== undefined && getOpenChange(after.value) !== null) request(after.value.node);
+  store.subscribe(({ before, after }) => {
+    const change = after && getOpenChange(after.value);
+    if (!after || !change) return;
+    // A guest that is down does not wait for one replica, which may have failed or may not reach the node.
+    const isUrgent = change.power?.state === 'running' && change.power.cause !== undefined;
+    (isUrgent && change.id !== before?.value.change?.id ? sendNow : request)(after.value.node);
   });
   // The subscription also sees every record when the cache is first filled, so no node has to be read here.
   links.onConnected((node) => {
@@ -91,18 +99,11 @@ export const startConverging = (deps: VmsDeps): ((node: string) => void) => {
   return sendNow;
 };
 
-/**
- * Returns the cached VMs of a node that have an open change. A restored record must never start or stop a VM, and a VM
- * with an unfinished task belongs to that task, except for a forced stop that the task survives.
- */
+/** Returns the cached VMs of a node that have an open change which no task holds back. */
 const findOpenVms = (deps: VmsDeps, node: string): OpenVm[] =>
   deps.store.cache.find('node', node).flatMap((vm) => {
-    const { value: record } = vm;
-    const change = getOpenChange(record);
-    const isForced = change?.power?.state === 'stopped' && change.power.isForced;
-    const isFree = record.task?.isDone !== false || (isForced && hasTaskTrait(record.task.kind, 'survivesPowerOff'));
-    const isEligible = record.node === node && isFree;
-    return change !== null && isEligible ? [{ vm, change }] : [];
+    const change = getOpenChange(vm.value);
+    return change !== null && vm.value.node === node && mayApplyChange(vm.value) ? [{ vm, change }] : [];
   });
 
 type Batch = { readonly node: string; readonly changeIds: ReadonlySet<string> };
@@ -198,6 +199,8 @@ type ResultUpdate = OpenVm & {
 const storeResult = async (deps: VmsDeps, update: ResultUpdate, signal: AbortSignal): Promise<void> => {
   const { claims, events, store } = deps;
   const { vm, result, state, requiresNoClaim } = update;
+  const { power } = update.change;
+  if (power?.cause === 'reboot') deps.failpoint(power.state === 'stopped' ? 'reboot.stopped' : 'reboot.started');
   const event = toEvent(update);
   const eventPuts = event === null ? [] : [await events.toPut({ ...event, ...toVmSubject(vm.value.spec) }, signal)];
   const compares = [
@@ -207,17 +210,23 @@ const storeResult = async (deps: VmsDeps, update: ResultUpdate, signal: AbortSig
   await commit(deps, { compares, then: [store.put(withResult(vm.value, result, state)), ...eventPuts] }, { signal });
 };
 
-const toEvent = ({ vm: { name, value }, change: { power, state }, result }: ResultUpdate) => {
-  const location = `on host ${value.node}`;
+const toEvent = ({ vm: { name, value }, change: { power, state, request }, result }: ResultUpdate) => {
   if (power === null) return null;
+  const location = `on host ${value.node}`;
   if (result.error !== null) {
-    // Only the first failure is reported, because a start can be retried for a long time.
-    if (state !== 'pending') return null;
+    // A start can be retried for a long time, so only one failure is reported. HA retries only transient errors.
+    if (value.spec.ha ? result.state !== 'failed' : state !== 'pending') return null;
     const action = power.state === 'running' ? 'start' : 'stop';
     const detail = `VM ${name} failed to ${action} ${location}: ${result.error.message.slice(0, 300)}`;
     return { type: 'vm.failed', detail } as const;
   }
-  if (power.state === 'running') return { type: 'vm.started', detail: `VM ${name} started ${location}` } as const;
-  const suffix = power.isForced ? ' (forced power-off)' : '';
-  return { type: 'vm.stopped', detail: `VM ${name} stopped ${location}${suffix}` } as const;
+  const ended = (type: NewEvent['type'], detail: string) => ({
+    type,
+    detail: `VM ${name} ${detail}`,
+    request: request && { by: request.by, at: request.at },
+  });
+  if (power.cause === 'reboot')
+    return power.state === 'running' ? ended('vm.rebooted', `was rebooted ${location}`) : null;
+  if (power.state === 'running') return ended('vm.started', `started ${location}`);
+  return ended('vm.stopped', `stopped ${location}${power.isForced ? ' (forced power-off)' : ''}`);
 };

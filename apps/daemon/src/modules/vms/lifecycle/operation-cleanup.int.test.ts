@@ -6,7 +6,6 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { type MigrationMark, migrationCalls, migrationRequests } from '@quorate/core/vms/migration-calls';
 import type { VmSpec } from '@quorate/core/vms/vm';
-import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { createLatch, untilAborted } from '@quorate/kit/abort';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -101,42 +100,6 @@ describe('the creation of an HA VM', () => {
     const replica = startReplica(server.client, { nodes: [n1] });
     await untilPhase(replica, (await replica.vms.create(INPUT, CONTEXT)).jobId, 'failed');
     expect([await readRecord(), await readSteps()]).toEqual([undefined, []]);
-  });
-});
-
-describe('a reboot', () => {
-  /** Starts a reboot whose starts fail with the given errors, in order. */
-  const reboot = async (startErrors: AppError[]) => {
-    const { id } = await recordVm('running');
-    const calls: string[] = [];
-    const status = { id, state: 'running', since: '', pid: null, detail: null, isRestartNeeded: false } as const;
-    n1.registerHandlers = ({ handle }) => {
-      handle(vmCalls.stop, async () => {
-        calls.push('stop');
-        return status;
-      });
-      handle(vmCalls.start, async () => {
-        calls.push('start');
-        return startErrors.length === 0 ? status : Promise.reject(startErrors.shift());
-      });
-    };
-    const replica = startReplica(server.client, { nodes: [n1] });
-    return { replica, calls, ...(await replica.vms.reboot(WEB, CONTEXT)) };
-  };
-
-  it('shuts the guest down once in two attempts', async () => {
-    const { replica, calls, jobId } = await reboot([new AppError('TIMEOUT', { message: 'too slow' })]);
-    await untilPhase(replica, jobId, 'succeeded');
-    expect(calls).toEqual(['stop', 'start', 'start']);
-    await untilSteps();
-  });
-
-  it('keeps its progress after a failure, until another request replaces its task', async () => {
-    const { replica, jobId } = await reboot([new AppError('VM_STATE', { message: 'cannot start' })]);
-    await untilPhase(replica, jobId, 'failed');
-    expect(await readSteps()).toEqual(['restarting']);
-    await replica.vms.stop({ ...WEB, force: true }, CONTEXT);
-    await untilSteps();
   });
 });
 

@@ -1,6 +1,6 @@
 /**
- * Starts, stops, reboots, resets, pauses and resumes a VM. A start and a stop change the VM's spec. Their job handlers
- * serve failover, drains and starts from an ISO image. The job handler for reboots is in `reboot.ts`.
+ * Starts, stops, reboots, resets, pauses and resumes a VM. A start, a stop and a reboot change the VM's desired state.
+ * Only a start from an ISO image is done by a job.
  */
 
 import type { RebootVmInput, StartVmInput, StopVmInput } from '@quorate/core/api/vms';
@@ -26,22 +26,19 @@ import {
   type TaskHandler,
   withOutcome,
 } from '../state/task-handler';
-import { storeStatus, type TaskContext } from '../state/tasks';
+import { storeStatus } from '../state/tasks';
 import { listRedefinitionConsequences } from '../state/unreported-vms';
 import { type ChangeHooks, type ChangePlan, createChangeFactory } from './changes';
 import { provideIso, resolveIsos } from './isos';
-import { requireRebootable, requireUsableBridges } from './reboot';
+import { definePowerJob } from './power-jobs';
+import { createRebootHandler, requireRebootable, requireUsableBridges } from './reboot';
 
-const planStop = (record: VmRecord, { wait, force }: StopVmInput): ChangePlan => {
-  const options = { waitMs: wait ?? (force ? 0 : SHUTDOWN_TIMEOUT_MS), isForced: force };
-  return {
-    // During a graceful shutdown the guest keeps running, so its memory stays allocated.
-    // Stopping a VM that failover has given up on clears its health check.
-    record: { ...record, desired: force ? 'stopped' : record.desired, givenUpReason: undefined },
-    power: { state: 'stopped', ...options },
-    payload: options,
-  };
-};
+const planStop = (record: VmRecord, { wait, force }: StopVmInput): ChangePlan => ({
+  // During a graceful shutdown the guest keeps running, so its memory stays allocated.
+  // Stopping a VM that failover has given up on clears its health check.
+  record: { ...record, desired: force ? 'stopped' : record.desired, givenUpReason: undefined },
+  power: { state: 'stopped', waitMs: wait ?? (force ? 0 : SHUTDOWN_TIMEOUT_MS), isForced: force },
+});
 
 /** The image may have to be copied into the VM's pool first, which needs a job. */
 const planBootFromIso = async (
@@ -53,9 +50,6 @@ const planBootFromIso = async (
   await requireStopped(deps, { record, to: 'start it from an ISO image' }, signal);
   return { payload: { bootIso: iso }, needsJob: true };
 };
-
-/** Creates the operation that stops a VM with a job. A drain uses it, because a drain responds with jobs. */
-export const createStopJobOperation = (deps: VmsDeps) => createOperationFactory(deps)('vm.stop', planStop);
 
 export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   const defineOperation = createOperationFactory(deps);
@@ -96,18 +90,39 @@ export const createPowerOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
   };
 };
 
-/** Creates the job handlers for the power operations, except reboot. */
-export const createPowerHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
-  const recordEvent = async (type: 'vm.started' | 'vm.stopped', { record, run }: TaskContext, suffix = '') => {
-    const { spec, node } = record;
-    // The status is stored first, so that a client that sees the event also sees the new state.
-    await storeStatus(deps, { name: spec.name, finishedJobId: run.id }, run.signal);
-    deps.events.record({
-      type,
-      ...toVmSubject(spec),
-      detail: `VM ${spec.name} ${type === 'vm.started' ? 'started' : 'stopped'} on host ${node}${suffix}`,
-    });
-  };
+/** The payload of `vm.start` has no image if a replica of version 0.6.0 has enqueued the job for a failover. */
+const createStartHandler = (deps: VmsDeps, hooks: ChangeHooks): TaskHandler => {
+  const kind = 'vm.start';
+  const failover = definePowerJob(deps, hooks, {
+    kind,
+    shape: { bootIso: z.string().optional() },
+    plan: () => ({ state: 'running', cause: 'failover' }),
+  });
+  const fromIso = defineTaskHandler(deps, {
+    kind,
+    shape: { bootIso: z.string() },
+    work: async ({ bootIso: image }, task) => {
+      const { spec, node } = task.record;
+      const { id: finishedJobId, signal } = task.run;
+      const bootIso = await provideIso(deps, task, image);
+      const start = async () => {
+        await requireNotRunningElsewhere(deps, task.record, signal);
+        await commitIfReachable(task, (record) => ({ ...record, desired: 'running' }));
+        await task.call(vmCalls.start, { ...task.fenced, spec, bootIso });
+      };
+      await failIfRejected(task, { then: 'keep' }, start());
+      // The status is stored first, so that a client that sees the event also sees the new state.
+      await storeStatus(deps, { name: spec.name, finishedJobId }, signal);
+      const detail = `VM ${spec.name} started on host ${node} from ISO image ${image}`;
+      deps.events.record({ type: 'vm.started', ...toVmSubject(spec), detail });
+      return undefined;
+    },
+  });
+  return { ...failover, run: (payload, run) => (payload.bootIso === undefined ? failover : fromIso).run(payload, run) };
+};
+
+/** Creates the job handlers for the power operations. */
+export const createPowerHandlers = (deps: VmsDeps, hooks: ChangeHooks): readonly TaskHandler[] => {
   const simpleHandler = (kind: TaskKindName, call: typeof vmCalls.reset) =>
     defineTaskHandler(deps, {
       kind,
@@ -123,41 +138,13 @@ export const createPowerHandlers = (deps: VmsDeps): readonly TaskHandler[] => {
       },
     });
   return [
-    defineTaskHandler(deps, {
-      kind: 'vm.start',
-      shape: { bootIso: z.string().optional() },
-      work: async ({ bootIso: image }, task) => {
-        const bootIso = image === undefined ? undefined : await provideIso(deps, task, image);
-        const start = async () => {
-          await requireNotRunningElsewhere(deps, task.record, task.run.signal);
-          await commitIfReachable(task, (record) => ({ ...record, desired: 'running' }));
-          await task.call(vmCalls.start, { ...task.fenced, spec: task.record.spec, bootIso });
-        };
-        await failIfRejected(task, { then: 'keep' }, start());
-        return void (await recordEvent('vm.started', task, bootIso && ` from ISO image ${image}`));
-      },
-      // Failover would immediately repeat a restart that a user has canceled.
-      undo: async ({ bootIso }, { run }) =>
-        bootIso === undefined && run.cause === 'canceled' ? (record) => ({ ...record, desired: 'stopped' }) : undefined,
-    }),
-    defineTaskHandler(deps, {
+    createStartHandler(deps, hooks),
+    definePowerJob(deps, hooks, {
       kind: 'vm.stop',
       shape: { waitMs: z.number(), isForced: z.boolean() },
-      work: async (options, task) => {
-        if (options.waitMs > 0) task.run.progress({ percent: null, message: 'waiting for the guest to shut down' });
-        // Once the claim has expired, the watchdog on the lost node has killed the process.
-        if (await hasLostItsNode(deps, task.record, task.run.signal)) {
-          await deps.claims.requireUnclaimed(task.record, { exceptNode: null, signal: task.run.signal });
-          await task.commit();
-          await deps.statuses.storeStopped(task.record, task.run.signal);
-        } else {
-          await commitIfReachable(task);
-          await failIfRejected(task, { then: 'undo' }, task.call(vmCalls.stop, { ...task.fenced, ...options }));
-        }
-        await recordEvent('vm.stopped', task, options.isForced ? ' (forced power-off)' : '');
-        return (record) => ({ ...record, desired: 'stopped' });
-      },
+      plan: (options) => ({ state: 'stopped', ...options }),
     }),
+    createRebootHandler(deps, hooks),
     simpleHandler('vm.reset', vmCalls.reset),
     simpleHandler('vm.pause', vmCalls.pause),
     simpleHandler('vm.resume', vmCalls.resume),

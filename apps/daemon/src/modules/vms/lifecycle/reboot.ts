@@ -4,15 +4,15 @@
  */
 
 import { AppError } from '@quorate/core/errors/app-error';
-import { toVmSubject } from '@quorate/core/events/event';
 import { findBridgeProblem } from '@quorate/core/networks/nic-options';
 import { hasProcess } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import * as z from 'zod';
 import type { VmRecord } from '../../resources/definitions/vm';
 import type { VmsDeps } from '../state/deps';
-import { requireNotRunningElsewhere } from '../state/running-elsewhere';
-import { commitIfReachable, defineTaskHandler, failIfRejected, type TaskHandler } from '../state/task-handler';
+import { requireReachable, type TaskHandler } from '../state/task-handler';
+import type { ChangeHooks } from './changes';
+import { definePowerJob } from './power-jobs';
 
 /**
  * Checks that a VM can be rebooted.
@@ -51,37 +51,15 @@ export const requireUsableBridges = async (
   });
 };
 
-/**
- * Creates the handler of reboot jobs. If the guest does not shut down in time, the job fails and the VM keeps running.
- */
-export const createRebootHandler = (deps: VmsDeps): TaskHandler =>
-  defineTaskHandler(deps, {
+/** Creates the handler of reboot jobs. If the guest does not shut down in time, the job fails and the VM keeps running. */
+export const createRebootHandler = (deps: VmsDeps, hooks: ChangeHooks): TaskHandler =>
+  definePowerJob(deps, hooks, {
     kind: 'vm.reboot',
     shape: { waitMs: z.number() },
-    work: async ({ waitMs }, task) => {
-      const { record, run, fenced, call } = task;
-      const { name } = record.spec;
-      await commitIfReachable(task, (current) => ({ ...current, desired: 'running' }));
-      // The shutdown is recorded before the start. Otherwise a retry after a replica crash would reboot the guest
-      // twice.
-      if ((await task.readProgress())?.step !== 'restarting') {
-        run.progress({ percent: null, message: 'waiting for the guest to shut down' });
-        await failIfRejected(task, { then: 'undo' }, call(vmCalls.stop, { ...fenced, waitMs, isForced: false }));
-        await task.updateProgress(() => ({ step: 'restarting' }));
-      }
-      deps.failpoint('reboot.stopped');
-      run.progress({ percent: null, message: 'starting the VM' });
-      const start = async () => {
-        await requireNotRunningElsewhere(deps, task.record, task.run.signal);
-        await call(vmCalls.start, { ...fenced, spec: record.spec });
-      };
-      await failIfRejected(task, { then: 'keep', outcome: `VM ${name} was shut down, but has not started` }, start());
-      deps.failpoint('reboot.started');
-      deps.events.record({
-        type: 'vm.rebooted',
-        ...toVmSubject(record.spec),
-        detail: `VM ${name} was rebooted on host ${record.node}.`,
-      });
-      return (current) => ({ ...current, desired: 'running' });
+    plan: async ({ waitMs }, task) => {
+      // An attempt of version 0.6.0 has already shut the guest down.
+      if ((await task.readProgress())?.step === 'restarting') return { state: 'running', cause: 'reboot' };
+      await requireReachable(task);
+      return { state: 'stopped', waitMs, isForced: false, cause: 'reboot' };
     },
   });

@@ -135,7 +135,7 @@ describe('a rename', () => {
     expect(await createClaimsStore(server.client).get(id, signal)).toEqual(claim);
     await replica.release('n1', { id, run: 'first' });
     await expect.poll(() => n2.vms.get(id), POLL_OPTIONS).toMatchObject({ state: 'running', spec: { name: 'api' } });
-    await expect.poll(listRecords, POLL_OPTIONS).toMatchObject([{ task: { isDone: true } }]);
+    await expect.poll(listRecords, POLL_OPTIONS).toMatchObject([{ change: { state: 'applied' } }]);
 
     n1.vms.set(id, { spec: buildSpec({ id, ha: true }), fence: '1', state: 'crashed' });
     n1.isAlive = true;

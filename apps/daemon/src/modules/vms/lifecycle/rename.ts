@@ -13,9 +13,9 @@ import { joinTxns, type Txn } from '../../../platform/store/txn';
 import { toProtectionChange } from '../../resources/api/protection-changes';
 import { requireUnchanged } from '../../resources/api/writer';
 import { createLoadBalancersStore } from '../../resources/definitions/load-balancer';
-import { type SpecChange, type VmRecord, type VmResource, vmResource } from '../../resources/definitions/vm';
+import { type VmRecord, type VmResource, vmResource } from '../../resources/definitions/vm';
 import { renameVmInBackups } from '../../resources/definitions/vm-backup-index';
-import { getOpenChange } from '../state/change-state';
+import { buildChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
 import { requireNotLost } from '../state/operation';
@@ -136,11 +136,9 @@ const writeNewName = async (
       after: toAuditedIdentity(record),
       subject: toSubject(name, record),
     });
-    const generation = vm.metadata.generation + 1;
-    const power = getOpenChange(vm.value)?.power ?? null;
-    response = { name: newName, node: record.node, generation, jobId: null };
+    const change = buildChange(vm, { id });
+    response = { name: newName, node: record.node, generation: change.generation, jobId: null };
     if (warnings.length > 0) response.warnings = [...warnings];
-    const change: SpecChange = { id, generation, power, state: 'pending', error: null };
     const eventPuts = await Promise.all(planned.map((event) => events.toPut(event, signal)));
     return {
       record: { ...record, change, task: null, unconfirmedAbove: undefined },

@@ -17,12 +17,12 @@ import type { ProjectSpec } from '@quorate/core/projects/project';
 import { isAllowed } from '@quorate/core/projects/project-limits';
 import { getLocalName } from '@quorate/core/resources/names';
 import { VmImportStateSchema } from '@quorate/core/vms/import-confirmation';
+import { isTransientError } from '@quorate/core/vms/transient-error';
 import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { getDefaultPool } from '../../resources/admission/admission';
 import { getGuestFields, getNicOptions } from '../../resources/definitions/vm-backup-devices';
-import { isRetryableVmJobError } from '../../resources/vm-job';
 import type { PlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
 import { LOCATE_TIMEOUT_MS } from '../state/locator';
@@ -97,7 +97,7 @@ const planRestoredNics = async (deps: VmsDeps, restore: Restore, keepsIdentity: 
   const planned = await cluster
     .planNics({ name: input.as, project: input.project, requests, avoided })
     .catch((error: unknown) => {
-      if (input.nics !== undefined || !isAppError(error) || isRetryableVmJobError(error)) throw error;
+      if (input.nics !== undefined || !isAppError(error) || isTransientError(error)) throw error;
       const addressHint = keepsIdentity
         ? 'Free the address, or keep the VM and MAC addresses but choose other IP addresses with --network.'
         : 'Choose the networks with --network, which restores the NICs without their allowed addresses.';

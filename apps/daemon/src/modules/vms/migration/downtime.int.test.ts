@@ -98,10 +98,13 @@ describe('a drain', () => {
   it('stops a VM that no node can take only if a stop was confirmed', async () => {
     const { replica } = await startCluster({ n1: '7.2.0' });
     const confirmed = [{ name: 'web', method: 'restart' as const }];
-    expect((await replica.drain({ name: 'n1', confirmed }, CONTEXT)).tasks).toEqual([]);
-    const { vms, tasks } = await replica.drain({ name: 'n1', allowDowntime: true }, CONTEXT);
+    expect((await replica.drain({ name: 'n1', confirmed }, CONTEXT)).stops).toEqual([]);
+    const { vms, stops } = await replica.drain({ name: 'n1', allowDowntime: true }, CONTEXT);
     expect(vms).toMatchObject([{ method: 'stop', reason: expect.stringContaining('no other host') }]);
-    expect(await replica.jobs.show(tasks[0]?.jobId ?? '', signal)).toMatchObject({ kind: 'vm.stop' });
+    expect(stops).toMatchObject([{ name: 'web', jobId: null }]);
+    await expect
+      .poll(async () => (await replica.vms.get('web', signal)).status.state, { timeout: 20_000 })
+      .toBe('stopped');
   });
 });
 

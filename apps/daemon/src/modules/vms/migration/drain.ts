@@ -1,21 +1,21 @@
-/** Plans and starts the jobs that move all VMs off a node. See "Consent to downtime" in DESIGN.md. */
+/** Plans and starts the migrations and stops that move all VMs off a node. See "Consent to downtime" in DESIGN.md. */
 import type { DrainedVm, DrainNodeInput, DrainPlan } from '@quorate/core/api/nodes';
-import type { VmTask } from '@quorate/core/api/vms';
+import type { VmChange, VmTask } from '@quorate/core/api/vms';
 import { isAppError } from '@quorate/core/errors/app-error';
 import type { HostedVm } from '@quorate/core/health/safety';
 import { downtimeError, isDowntime, listDowntime, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import { hasProcess, isProcessState } from '@quorate/core/vms/vm';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
-import { createStopJobOperation } from '../lifecycle/power';
-import { getOpenChange } from '../state/change-state';
+import type { createPowerOperations } from '../lifecycle/power';
+import { getOpenChange, getRequestedPowerState } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
 import { getSilence, getVmState } from '../state/queries';
 import { getPendingJob, isJobActive, type RequestContext } from '../state/tasks';
 import { type MigrationPlanner, openMigrationPlanner, startMigration } from './plan-migration';
 
-/** `task` is the job that is already moving the VM off the node. */
-type Step = { readonly vm: DrainedVm; readonly task?: VmTask };
+/** `task` is the job that moves the VM off the node, and `stop` is the change that shuts it down. */
+type Step = { readonly vm: DrainedVm; readonly task?: VmTask; readonly stop?: VmChange };
 
 /** `runningOnly` leaves stopped VMs on the node, for a host that is back soon. */
 export type DrainRequest = DrainNodeInput & { readonly runningOnly?: boolean };
@@ -32,15 +32,13 @@ const VM_ERROR_CODES = [
 ];
 
 /** Creates the operations of the node API, and the query for the safety checks of a host. */
-export const createDrainOperations = (deps: VmsDeps) => {
-  const stop = createStopJobOperation(deps);
-
+export const createDrainOperations = (deps: VmsDeps, stop: ReturnType<typeof createPowerOperations>['stop']) => {
   const start = async ({ vm, task }: Step, context: RequestContext): Promise<Step> => {
     const { name, to, method } = vm;
     if (vm.isBusy || method === 'stay') return { vm, ...(task && { task }) };
     const acceptedDowntime = isDowntime(method) ? method : undefined;
     try {
-      if (to === null) return { vm, task: await stop({ name, force: false }, context) };
+      if (to === null) return { vm, stop: await stop({ name, force: false }, context) };
       return { vm, task: await startMigration(deps, { name, node: to, acceptedDowntime }, context) };
     } catch (error) {
       if (!isAppError(error) || !VM_ERROR_CODES.includes(error.code)) throw error;
@@ -59,7 +57,7 @@ export const createDrainOperations = (deps: VmsDeps) => {
       const unconfirmed = listUnconfirmed(vms, input.confirmed ?? []);
       if (unconfirmed.length > 0) throw downtimeError(unconfirmed);
     },
-    /** Starts the jobs for a node that is marked as drained. A VM whose downtime is not accepted stays on the node. */
+    /** Starts the migrations and stops for a node that is marked as drained. A VM whose downtime is not accepted stays on the node. */
     drain: async ({ name, allowDowntime, confirmed = [], runningOnly }: DrainRequest, context: RequestContext) => {
       const planned = (await planSteps(deps, name, context.signal)).filter(({ vm }) => vm.isRunning || !runningOnly);
       const vms = planned.map(({ vm }) => vm);
@@ -70,7 +68,11 @@ export const createDrainOperations = (deps: VmsDeps) => {
         if (!unconfirmed.has(vm)) steps.push(await start(step, { ...context, isClusterRequest: true }));
         else steps.push({ vm: toStaying(vm, `a ${vm.method} is required and was not accepted: ${vm.reason}`) });
       }
-      return { vms: steps.map(({ vm }) => vm), tasks: steps.flatMap(({ task }) => task ?? []) };
+      return {
+        vms: steps.map(({ vm }) => vm),
+        tasks: steps.flatMap(({ task }) => task ?? []),
+        stops: steps.flatMap((step) => step.stop ?? []),
+      };
     },
     /** Returns true if a job is working on the VM, or if its node has not tried its latest change yet. */
     isBusy: async (record: VmRecord, signal: AbortSignal): Promise<boolean> =>
@@ -141,6 +143,8 @@ const planStep = async (
     const reason = `job ${job.id} (${job.kind}) is in progress`;
     return [{ vm: { ...staying, method: 'leaving', reason }, task: { name, node, jobId: job.id } }];
   }
+  if (getRequestedPowerState(record) === 'stopped')
+    return [{ vm: { ...staying, method: 'leaving', reason: 'the VM is being stopped' } }];
   try {
     const { migration, reserve } = await planner.plan(record, {});
     reserve();

@@ -11,13 +11,12 @@ import { readShutdown } from '../../resources/definitions/shutdown';
 import type { VmsDeps } from '../state/deps';
 import { getPendingJob, isJobActive } from '../state/tasks';
 import { cancelWaitingTask } from '../state/waiting-task';
-import { createDrainOperations } from './drain';
+import type { createDrainOperations } from './drain';
 
 /** Limits the rounds of each node, because a round plans all of its VMs. */
 const MAX_ROUNDS_PER_SECOND = 1;
 
-export const registerEvacuation = (deps: VmsDeps): void => {
-  const { drain } = createDrainOperations(deps);
+export const registerEvacuation = (deps: VmsDeps, drain: ReturnType<typeof createDrainOperations>['drain']): void => {
   const limits = new Map<string, ReturnType<typeof createRateLimit>>();
   deps.links.handle(migrationRequests.evacuate, async (_input, { node, signal }) => {
     const limit = limits.get(node) ?? createRateLimit(MAX_ROUNDS_PER_SECOND, deps.clock);

@@ -5,9 +5,10 @@
 
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Condition } from '@quorate/core/resources/metadata';
-import { type ChangeResult, toChangeError } from '@quorate/core/vms/change-result';
+import { type ChangeResult, type DesiredPower, toChangeError } from '@quorate/core/vms/change-result';
+import { hasTaskTrait, survivesFailover } from '@quorate/core/vms/task-kinds';
 import { hasProcess } from '@quorate/core/vms/vm';
-import type { SpecChange, VmRecord, VmReport } from '../../resources/definitions/vm';
+import type { SpecChange, VmRecord, VmReport, VmResource } from '../../resources/definitions/vm';
 
 const isUnfinished = (change?: SpecChange): boolean => change?.state === 'pending' || change?.state === 'retrying';
 
@@ -16,6 +17,50 @@ export const getOpenChange = ({ change, desired }: VmRecord): SpecChange | null 
   if (change === undefined || !isUnfinished(change)) return null;
   // Reconciliation and failover can give up on a start.
   return change.power?.state === 'running' && desired === 'stopped' ? null : change;
+};
+
+/** Returns the power state that the VM has once its open change is complete, or undefined for an edit or no change. */
+export const getRequestedPowerState = (record: VmRecord): VmRecord['desired'] | undefined => {
+  const power = getOpenChange(record)?.power;
+  return power?.cause === 'reboot' ? 'running' : power?.state;
+};
+
+/** Returns true while failover's start is open. A task that survives the failover waits for that long. */
+export const isFailingOver = (record: VmRecord): boolean => getOpenChange(record)?.power?.cause === 'failover';
+
+/** Returns true unless the VM belongs to an unfinished task. Some tasks survive a failover or a forced stop. */
+export const mayApplyChange = (record: VmRecord): boolean => {
+  const { task, change } = record;
+  if (task?.isDone !== false) return true;
+  if (isFailingOver(record)) return survivesFailover(task.kind);
+  return change?.power?.state === 'stopped' && change.power.isForced && hasTaskTrait(task.kind, 'survivesPowerOff');
+};
+
+/** Builds a pending change. Without `power`, it keeps a start or a stop that is still open, with its request. */
+export const buildChange = (
+  { value: record, metadata }: VmResource,
+  { id, power, request }: Pick<SpecChange, 'id' | 'request'> & { readonly power?: DesiredPower | undefined },
+): SpecChange => {
+  const open = getOpenChange(record);
+  const intent = power === undefined && open?.power ? open : { power: power ?? null, request };
+  const generation = metadata.generation + 1;
+  return { id, generation, power: intent.power, request: intent.request, state: 'pending', error: null };
+};
+
+/** Returns the record with the start of a reboot whose stop is applied. Any other record is returned as it is. */
+export const continueReboot = (record: VmRecord): VmRecord => {
+  const { change } = record;
+  if (change?.state !== 'applied' || change.power?.state !== 'stopped' || change.power.cause !== 'reboot')
+    return record;
+  const power = { state: 'running', cause: 'reboot' } as const;
+  return { ...record, desired: 'running', change: { ...change, id: `${change.id}-start`, power, state: 'pending' } };
+};
+
+/** Returns the job that waits for the VM's pending reboot, or null. */
+export const findRebootJob = (record: VmRecord): { readonly jobId: string; readonly kind: 'vm.reboot' } | null => {
+  const { state, power, request } = getOpenChange(record) ?? {};
+  const jobId = request?.jobId;
+  return state === 'pending' && power?.cause === 'reboot' && jobId ? { jobId, kind: 'vm.reboot' } : null;
 };
 
 /** Returns the record without its unfinished change, for a job that decides whether the VM runs. */
@@ -54,7 +99,7 @@ export const withResult = (record: VmRecord, result: ChangeResult, state: VmRepo
   // Failover restarts an HA VM whose start has failed.
   if (power.state === 'running' && record.spec.ha) return updated;
   if (power.state === 'stopped' && (power.isForced || result.state === 'applied'))
-    return { ...updated, desired: 'stopped' };
+    return continueReboot({ ...updated, desired: 'stopped' });
   return { ...updated, desired: hasProcess(state) ? 'running' : 'stopped' };
 };
 

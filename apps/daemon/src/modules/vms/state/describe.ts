@@ -7,7 +7,7 @@ import type { VmNic, VmSpec } from '@quorate/core/vms/vm';
 import { getAllDisks, getAttachedDisks, getDiskBus, getDiskSerial, type SlottedDisk } from '@quorate/core/vms/vm-disks';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import type { VmRecord, VmReport } from '../../resources/definitions/vm';
-import { getOpenChange } from './change-state';
+import { getRequestedPowerState } from './change-state';
 
 type Spec = Vm['spec'];
 /** The names of the images to insert into the CD drives. Null or undefined inserts nothing. */
@@ -54,7 +54,7 @@ export const describeVm = (record: VmRecord, toImageName = (fullName: string) =>
     placement: omitEmptyLists(placement),
     spread: spread.length > 0 ? spread : undefined,
     ha: spec.ha,
-    powerState: getOpenChange(record)?.power?.state ?? record.desired,
+    powerState: getRequestedPowerState(record) ?? record.desired,
     ...getVmSettings(spec),
   };
 };

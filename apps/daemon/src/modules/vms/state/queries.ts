@@ -24,7 +24,7 @@ import { imageResource } from '../../resources/definitions/pool';
 import { listStalledPools } from '../../resources/definitions/stalled-vms';
 import type { VmRecord, VmReport, VmResource } from '../../resources/definitions/vm';
 import { getVmBackupIndex, readLatestBackups } from '../../resources/definitions/vm-backup-index';
-import { getOpenChange, toConvergedCondition } from './change-state';
+import { findRebootJob, getOpenChange, toConvergedCondition } from './change-state';
 import type { VmsDeps } from './deps';
 import { describeVm, toDiskStatus } from './describe';
 import { createNameSorter, getPageByName, getSortedPage } from './sort-vms';
@@ -210,7 +210,7 @@ export const toVm = async (deps: VmsDeps, vm: VmResource, signal: AbortSignal): 
     const current = (await deps.store.read(signal)).get(vm.name);
     if (current !== undefined && current.modRevision > vm.modRevision) return toVm(deps, current, signal);
   }
-  const task = isJobActive(job) ? { jobId: job.id, kind: job.kind } : null;
+  const task = isJobActive(job) ? { jobId: job.id, kind: job.kind } : findRebootJob(record);
   // A restore cancels a job without an undo, so its operation may be half done.
   const isUndone = job?.phase === 'cancelled' && record.task?.generation === deps.generation;
   const failed = task === null && !isUndone ? job : null;

@@ -141,7 +141,7 @@ it('starts HA VMs after a shutdown in order, on their own nodes, and without cou
   await expect(request).rejects.toMatchObject({ code: 'CLUSTER_SHUTTING_DOWN' });
 
   await recordShutdown({ awaitedNodes: ['n1'] });
-  const started = { restartsMs: [], task: { kind: 'vm.start', isDone: true } };
+  const started = { restartsMs: [], change: { power: { cause: 'failover' }, state: 'applied' } };
   await expect.poll(() => readRecord(cache), POLL).toMatchObject({ node: 'n2', ...started });
   expect([await readRecord(db), await readRecord(web)]).toMatchObject([{ node: 'n1', task: null }, { task: null }]);
 

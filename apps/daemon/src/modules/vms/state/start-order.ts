@@ -13,7 +13,7 @@ import type { StartTurns } from '@quorate/core/vms/vm-calls';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import { readShutdown, type ShutdownRecord } from '../../resources/definitions/shutdown';
 import type { VmResource } from '../../resources/definitions/vm';
-import { getOpenChange } from './change-state';
+import { getOpenChange, isFailingOver } from './change-state';
 import type { VmsDeps } from './deps';
 
 /** Why later VMs wait for a VM: its node has not returned, the VM has not started, or its guest is not ready. */
@@ -112,7 +112,7 @@ const shouldRun = ({ value }: VmResource): boolean =>
   value.desired === 'running' &&
   value.lost === undefined &&
   !value.isStranded &&
-  getOpenChange(value)?.state !== 'retrying';
+  (getOpenChange(value)?.state !== 'retrying' || isFailingOver(value));
 
 /** Only failover or a request starts a VM that has crashed or powered itself off. */
 const willBeStarted = ({ value }: VmResource): boolean =>
@@ -121,8 +121,7 @@ const willBeStarted = ({ value }: VmResource): boolean =>
 const findBooting = ({ store }: VmsDeps, { name, value }: VmResource): Reason | null => {
   if (getMaxBootWaitMs(value.spec) === 0) return null;
   const { report } = store.cache.status(name);
-  const isLaunching = value.task?.kind === 'vm.start' && !value.task.isDone;
-  return isLaunching || (report?.node === value.node && report.isBooting) ? 'booting' : null;
+  return isFailingOver(value) || (report?.node === value.node && report.isBooting) ? 'booting' : null;
 };
 
 type NodeStates = {

@@ -64,13 +64,16 @@ const sum = (values: readonly number[]): number => values.reduce((total, value) 
 /** Returns a start, a stop or an edit that the node has not applied yet, or that has failed. */
 const toChangeTask = (deps: VmsDeps, { name, value }: VmResource): VmSummary['tasks'] => {
   const { change } = value;
-  if (change === undefined || change.state === 'applied') return [];
+  // The task log already has the job that waits for a change, and that job's failure.
+  const hasJob = change?.request?.jobId !== undefined && change.state !== 'retrying';
+  if (change === undefined || change.state === 'applied' || hasJob) return [];
   const converged = toConvergedCondition(value, getSilence(deps, value.node) === null);
   if (converged === null || converged.status === 'true') return [];
   const isFailed = getOpenChange(value) === null;
   const kind = change.power ? POWER_KINDS[change.power.state] : 'vm.edit';
   const detail = change.state === 'retrying' ? `Waiting to retry: ${converged.message}` : converged.message;
-  return [{ id: `${value.spec.id}/${change.id}`, name, kind, isFailed, percent: null, detail }];
+  const { by: startedBy, at: startedAt } = change.request ?? {};
+  return [{ id: `${value.spec.id}/${change.id}`, name, kind, isFailed, percent: null, detail, startedBy, startedAt }];
 };
 
 /** Returns the background copy of an instant restore, which continues after the job of the restore has finished. */

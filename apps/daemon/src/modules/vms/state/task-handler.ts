@@ -10,10 +10,11 @@ import * as z from 'zod';
 import type { CommittingRun, JobRun, UndoRun } from '../../jobs/job-kind';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
 import type { TaskPayload } from '../../resources/vm-job';
-import { getOpenChange, withoutOpenChange } from './change-state';
+import { getOpenChange, isFailingOver, withoutOpenChange } from './change-state';
 import type { VmsDeps } from './deps';
 import {
   createTaskContext,
+  failingOverError,
   markTaskDone,
   type ProgressUpdate,
   storeStatus,
@@ -118,21 +119,17 @@ export const defineTaskHandler = <Shape extends z.ZodRawShape>(
  */
 const readTaskRecord = async (deps: VmsDeps, name: string, run: JobRun): Promise<VmRecord | undefined> => {
   const record = (await deps.store.get(name, run.signal))?.value;
-  // A restart from before a restore never returns the VM to this job.
+  if (record?.task?.jobId === run.id && isFailingOver(record)) throw failingOverError(name);
   if (record?.task?.interrupted?.jobId !== run.id || record.task.generation !== deps.generation) return record;
-  const restartId = record.task.jobId;
-  if (record.desired === 'running' || !(await deps.queue.jobFactory.isFinished(restartId, run.signal)))
-    throw new AppError('VM_BUSY', {
-      message: `waiting for high availability to restart VM ${name}`,
-      data: { isFinal: false },
-    });
-  // Failover has given up, so no restart returns the VM to this job.
-  const takeOver = async (found: VmResource | null) =>
-    found?.value.task?.jobId === restartId ? { record: markTaskDone(found.value) } : null;
+  // The failover job of version 0.6.0 keeps this task if that job fails.
+  const { jobId, interrupted } = record.task;
+  if (!(await deps.queue.jobFactory.isFinished(jobId, run.signal))) throw failingOverError(name);
+  const takeOver = (found: VmResource | null) =>
+    found?.value.task?.jobId === jobId ? { record: { ...found.value, task: interrupted } } : null;
   return (await deps.store.modify(name, takeOver, { signal: run.signal }))?.value;
 };
 
-const endSupersededJob = (name: string, run: CommittingRun): never => {
+export const endSupersededJob = (name: string, run: CommittingRun): never => {
   run.allowFailure('keep');
   if (!run.isCommitted()) throw supersededError(name);
   throw withOutcome('the operation had passed its commit point and may have taken effect', supersededError(name));
@@ -169,8 +166,8 @@ const releaseVm = async (
     const restored = before === undefined ? found.value : restoreFields(found.value, before, isNodeKnown);
     // The task of a failed job stays, so that the VM shows the failure, unless it would hold back a change.
     const isKept = run.cause !== 'canceled' && getOpenChange(restored) === null;
-    const failed = { jobId, kind, requestId, generation, interrupted, isDone: false, isCommitted: keepsEffects };
-    return { record: { ...(change?.(restored) ?? restored), task: isKept ? failed : (interrupted ?? null) } };
+    const failed = { jobId, kind, requestId, generation, isDone: false, isCommitted: keepsEffects };
+    return { record: { ...(change?.(restored) ?? restored), task: interrupted ?? (isKept ? failed : null) } };
   };
   await deps.store.modify(record.spec.name, plan, { signal: run.signal });
 };
@@ -187,7 +184,7 @@ const restoreFields = (
 });
 
 /** Throws `NODE_UNREACHABLE` unless the VM's node responds. */
-const requireReachable = ({ call, fenced: { id } }: TaskContext) => call(vmCalls.specs, { id });
+export const requireReachable = ({ call, fenced: { id } }: TaskContext) => call(vmCalls.specs, { id });
 
 /** Like `commit`, for a task whose next step is a call of its node. A job that waits for the node stays cancelable. */
 export const commitIfReachable = async (task: CommittingTask, change?: RecordChange): Promise<void> => {

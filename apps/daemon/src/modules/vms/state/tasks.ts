@@ -31,7 +31,7 @@ import {
 import type { Progress } from '../../resources/definitions/vm-operation';
 import { buildTaskJob } from '../../resources/vm-job';
 import { admitVm, requireAllowedOnHold } from './admission';
-import { getOpenChange } from './change-state';
+import { getOpenChange, isFailingOver } from './change-state';
 import type { VmsDeps } from './deps';
 import { toAuditedVm, toAuditSubject } from './describe';
 import { withSignedRecord } from './signed-records';
@@ -305,7 +305,7 @@ type TaskWrite = {
 /**
  * Updates a VM's record if it still names this job.
  *
- * @throws AppError `JOB_LEASE_LOST` if another job has taken over the VM, or `QUOTA_EXCEEDED`.
+ * @throws AppError `JOB_LEASE_LOST` if another job has taken over the VM, `VM_BUSY` during a failover, or `QUOTA_EXCEEDED`.
  */
 export const updateTaskRecord = async (
   deps: VmsDeps,
@@ -316,6 +316,7 @@ export const updateTaskRecord = async (
   for (;;) {
     const found = await store.get(name, run.signal);
     if (found?.value.task?.jobId !== run.id) throw supersededError(name);
+    if (isFailingOver(found.value)) throw failingOverError(name);
     const write = { before: found.value, after: change(found.value), plannedSpec, checksOnlyQuota: true };
     const { record, guard } = await admitVm(deps, write, run.signal);
     const compares = [store.unchanged(name, found.modRevision), ...guard.compares];
@@ -347,10 +348,10 @@ export const reserveDiskSpace = async (deps: VmsDeps, { record, run }: TaskConte
   }));
 };
 
-/** Returns the record with its task done, or with the task that a failover has interrupted. */
+/** Returns the record with its task done. */
 export const markTaskDone = ({ task, ...record }: VmRecord): VmRecord => ({
   ...record,
-  task: task && (task.interrupted ?? { ...task, isDone: true, before: undefined }),
+  task: task && { ...task, isDone: true, before: undefined },
 });
 
 /** Stores the VM's current status, so that every replica shows the result of a task as soon as the task has ended. */
@@ -380,6 +381,9 @@ export const createTaskContext = (deps: VmsDeps, record: VmRecord, run: JobRun):
   updateProgress: (progress, change = (current) => current) =>
     updateTaskRecord(deps, { name: record.spec.name, run, progress }, change),
 });
+
+export const failingOverError = (name: string): AppError =>
+  new AppError('VM_BUSY', { message: `waiting for high availability to restart VM ${name}`, data: { isFinal: false } });
 
 /** Builds the error of a job whose VM now belongs to another job. */
 export const supersededError = (name: string): AppError =>

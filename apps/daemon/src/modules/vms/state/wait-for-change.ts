@@ -12,8 +12,8 @@ import { getPendingJob, isJobActive, throwVmNotFound } from './tasks';
 
 /** A job that fails does not change the VM's record, so the progress is also read at this interval. */
 const CHECK_INTERVAL_MS = 1_000;
-/** The jobs that start, stop or edit a VM. A change removes the record's task, so such a job is the later request. */
-const CHANGE_JOB_KINDS: readonly string[] = ['vm.start', 'vm.stop', 'vm.edit'];
+/** The jobs that start or edit a VM with an ISO image. A change removes the record's task, so such a job is the later request. */
+const CHANGE_JOB_KINDS: readonly string[] = ['vm.start', 'vm.edit'];
 
 const APPLIED: VmChangeProgress = { state: 'applied', message: 'The host has applied the spec.', error: null };
 const SUPERSEDED: VmChangeProgress = {

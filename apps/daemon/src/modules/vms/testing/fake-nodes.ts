@@ -9,13 +9,14 @@ import { omitIfUnchanged } from '@quorate/agent/client/copies-digest';
 import { createLinks } from '@quorate/agent/client/links';
 import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import { createStatusReporter } from '@quorate/agent/vms/status-reporter';
-import { AppError } from '@quorate/core/errors/app-error';
+import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { X86_CAPABILITIES } from '@quorate/core/placement/testing/placement-cluster';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import type { ChangeResult } from '@quorate/core/vms/change-result';
 import { toChangeError } from '@quorate/core/vms/change-result';
 import { claimRequests, type ProcessRef } from '@quorate/core/vms/claims';
 import { chooseSignedVm, type SignedVm } from '@quorate/core/vms/signed-vm';
+import { isTransientError } from '@quorate/core/vms/transient-error';
 import type { ProcessState, VmSpec, VmStatus } from '@quorate/core/vms/vm';
 import { type DesiredVm, vmCalls, vmRequests } from '@quorate/core/vms/vm-calls';
 import type { EtcdClient } from '@quorate/etcd/api';
@@ -39,6 +40,7 @@ import { signVm } from '../state/vm-signature';
 import { type FakeRestore, startFakeHold } from './fake-hold';
 import { createFakeSettings, type FakeLease } from './fake-settings';
 import { createFakeWriters, type FakeWriter } from './fake-writers';
+import { observeCommits } from './observe-commits';
 
 export const FAKE_CLUSTER_KEY = clusterKeyFromBytes(Buffer.alloc(32, 1));
 
@@ -115,7 +117,7 @@ type ReplicaOptions = FakeRestore & {
   /** The storage pools in addition to the shared pool. */
   readonly pools?: readonly KnownPool[];
   readonly generationSinceMs?: number;
-  /** Runs after a task has been planned and before its transaction. */
+  /** Runs after a task or a failover has been planned and before its transaction. */
   readonly beforeCommit?: () => Promise<unknown>;
   readonly backups?: object;
   readonly networks?: Partial<VmsServiceDeps['networks']>;
@@ -177,14 +179,8 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
   setMaxListeners(0, signal);
   const { context, name, skipTime } = createFakeContext(etcd, options, stopping);
   const replica = createLinks({ signal });
-  let commitAttempts = 0;
-  const observeCommit = async <G, R, P>(preparing: Promise<P & { enqueue: (guard: G) => Promise<R> }>) => {
-    const prepared = await preparing;
-    await beforeCommit?.();
-    return { ...prepared, enqueue: (guard: G) => prepared.enqueue(guard).finally(() => (commitAttempts += 1)) };
-  };
-  const prepare: typeof jobFactory.prepare = (job, by) => observeCommit(jobFactory.prepare(job, by));
-  const prepareAll: typeof jobFactory.prepareAll = (all, by) => observeCommit(jobFactory.prepareAll(all, by));
+  const commits = observeCommits(etcd, beforeCommit);
+  const prepare: typeof jobFactory.prepare = (job, by) => commits.observeJob(jobFactory.prepare(job, by));
   const engine = createJobsEngine(
     { etcd, clock: systemClock, logger: silentLogger, random: Math.random, generation: context.generation, signal },
     { replica: name, concurrency: 8, ttlSeconds: 60, kinds: [] },
@@ -199,9 +195,12 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
     backups,
     startReconnectWait: () => () => false,
     readReplicatedPool: async () => options.replicatedPool ?? null,
-    queue: { jobFactory: { ...jobFactory, prepare, prepareAll }, jobs },
+    queue: { jobFactory: { ...jobFactory, prepare }, jobs },
   };
-  const service = startVmsService(context as unknown as VmsContext, services as unknown as VmsServiceDeps);
+  const service = startVmsService(
+    { ...context, etcd: commits.etcd } as unknown as VmsContext,
+    services as unknown as VmsServiceDeps,
+  );
   engine.registerKinds(service.kinds);
   const stopWork = new AbortController();
   const working = engine.work(context.gate.pass(stopWork.signal));
@@ -221,6 +220,7 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
   };
   return {
     vms: service.vms,
+    deps: service.deps,
     predictFailovers: service.predictFailovers,
     lostVms: service.lostVms,
     jobs,
@@ -238,8 +238,8 @@ export const startReplica = (etcd: EtcdClient, options: ReplicaOptions) => {
     getStartTurns: (node: string, ids: string[]) => getAgent(node).callReplica(vmRequests.startTurns, { ids }, signal),
     checkStatuses: (node: string) => agents.get(node)?.reporter.check(),
     announce: (node: string, ids: string[]) => getAgent(node).callReplica(vmRequests.changed, { ids }, signal),
-    /** How many transactions that create a task this replica has tried, whether or not they were applied. */
-    commitAttempts: () => commitAttempts,
+    /** How many transactions that create a task or fail over this replica has tried, whether or not they were applied. */
+    commitAttempts: commits.count,
     /** Advances this replica's clock. etcd's leases are not affected. */
     skipTime,
     /** Takes or renews a lease on behalf of a node. */
@@ -386,7 +386,8 @@ const converge = async (node: FakeNode, desired: DesiredVm, hold: (process: Proc
     const applied = { id: changeId, state: 'applied', error: null } as const;
     node.vms.set(id, { spec, fence, signed, state: power?.state ?? state, change: applied });
   } catch (error) {
-    const result = spec.ha || power?.state === 'stopped' ? 'failed' : 'retrying';
+    const result =
+      (spec.ha && !isTransientError(toAppError(error))) || power?.state === 'stopped' ? 'failed' : 'retrying';
     node.vms.set(id, {
       spec,
       fence,

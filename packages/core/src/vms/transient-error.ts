@@ -1,0 +1,13 @@
+import type { AppError } from '../errors/app-error';
+import { getErrorDefinition } from '../errors/codes';
+
+const TRANSIENT_CODES = ['TIMEOUT', 'HOST_UNREACHABLE', 'FILE_UNAVAILABLE', 'CLONE_SUSPENDED', 'REPOSITORY_LOCKED'];
+
+/**
+ * Returns true if work on a VM, a backup, an image or a pool may succeed when it is repeated. An explicit
+ * `data.isFinal` overrides the classification by error code.
+ */
+export const isTransientError = ({ code, data }: AppError): boolean =>
+  typeof data.isFinal === 'boolean'
+    ? !data.isFinal
+    : getErrorDefinition(code).http === 503 || TRANSIENT_CODES.includes(code);
