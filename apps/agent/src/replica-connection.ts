@@ -1,8 +1,10 @@
 /** Opens the dialer's connections to a replica, either directly or through another replica. */
+
 import { Duplex } from 'node:stream';
 import type { PeerCertificate } from 'node:tls';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { NODE_LINK_PATH, NODE_LINK_PROTOCOL, nodeRequests } from '@quorate/core/nodes/node-wire';
+import { advice, step } from '@quorate/core/steps/advice';
 import { openUpgradedConnection } from '@quorate/host/replica-client';
 import type { Wire } from '@quorate/kit/wire';
 import { parseOrganizationalUnit } from '@quorate/pki/names';
@@ -121,5 +123,5 @@ export const removedReplicaError = (url: string): AppError =>
 export const outdatedReplicaError = (url: string, replicaGeneration: number, acceptedGeneration: number): AppError =>
   new AppError('GENERATION_FENCED', {
     message: `the replica at ${url} is at generation ${replicaGeneration}, but this node has already connected to generation ${acceptedGeneration}`,
-    hint: 'If the newer generation is permanently gone, rejoin this node to the cluster. Run "quorate host add --vms-only" to get the command.',
+    hint: advice`If the newer generation is permanently gone, rejoin this node to the cluster. Run ${step('add-host', null, '--vms-only')} to get the command.`,
   });

@@ -3,7 +3,9 @@
  * which waits for all snapshot readers, and etcd serves no requests during that wait. A slow snapshot could make the
  * member unavailable for minutes.
  */
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { createMutex } from '@quorate/kit/mutex';
 import type { EtcdClient } from './api';
@@ -71,5 +73,5 @@ export const createSnapshotGate = ({
 const snapshotInProgressError = (): AppError =>
   new AppError('CONFLICT', {
     message: 'cannot defragment this member while it is creating an etcd snapshot',
-    hint: 'Retry after the backup appears in "quorate cluster backup list", or cancel the backup job.',
+    hint: advice`Retry after the backup appears in ${step('list-cluster-backups')}, or cancel the backup job.`,
   });

@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import type { PutObjectCommandInput, S3Client } from '@aws-sdk/client-s3';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { formatBytes } from '@quorate/core/text/format';
 import type { ExternalPass } from '@quorate/kit/external-gate';
 import { createReadStream } from '@quorate/kit/isolated-fs';
@@ -90,7 +91,7 @@ async function* readVerifiedFile({ path, sizeBytes, sha256 }: UploadFile): Async
   if (totalBytes === sizeBytes && hash.digest('hex') === sha256) return;
   throw new AppError('SNAPSHOT_CORRUPT', {
     message: `${path} has changed since it was verified (SHA-256 mismatch)`,
-    hint: 'Run "quorate cluster backup verify". If verification fails, delete this copy. Quorate then replaces it with a verified copy from another replica.',
+    hint: advice`Run ${step('verify-cluster-backup')}. If verification fails, delete this copy. Quorate then replaces it with a verified copy from another replica.`,
   });
 }
 

@@ -15,6 +15,7 @@ import tls from 'node:tls';
 import { CA_SUCCESSOR_PATH, CaSuccessorOutputSchema } from '@quorate/core/api/ca-rotation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { CLOCK_FAIL_MS } from '@quorate/core/join/checks';
+import { shellCommand } from '@quorate/core/steps/advice';
 import { formatAddress } from '@quorate/core/text/address';
 import { formatTime } from '@quorate/core/text/format';
 import { withTimeout } from '@quorate/kit/abort';
@@ -164,8 +165,8 @@ const assertValidNow = async (chain: readonly X509Certificate[], request: PinReq
     throw new AppError('JOIN_CERTIFICATE_DATES', {
       message: `${problem}, and the clocks of this host and ${address} agree`,
       hint: invalid.ca
-        ? 'Run "quorate cluster rotate --ca" on a replica of the cluster, then join with a new invitation.'
-        : `That replica renews its certificate automatically if it has the CA key. Check "quorate cluster status" on that replica, or join through another replica.`,
+        ? `Run ${shellCommand('cluster rotate --ca')} on a replica of the cluster, then join with a new invitation.`
+        : `That replica renews its certificate automatically if it has the CA key. Check ${shellCommand('cluster status')} on that replica, or join through another replica.`,
       data,
     });
   throw new AppError('JOIN_CLOCK_SKEW', {

@@ -1,5 +1,7 @@
 /** Frees space while a repository has incomplete snapshots. `restic prune` refuses to run on such a repository. */
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { listIds } from './backend';
 import { openBlobStore } from './blob-store';
 import { withConsistentBackend } from './consistent-backend';
@@ -66,7 +68,7 @@ const findUsedBlobs = async (repository: Repository, corruptSnapshotIds: readonl
       if (isReadable || corruptSnapshotIds.includes(id)) continue;
       throw new AppError('REPOSITORY_CORRUPT', {
         message: `snapshot ${id.slice(0, 8)} of the backup repository ${backend.location} is unreadable`,
-        hint: 'Run "quorate backup repository check" for this repository, and then prune it again.',
+        hint: advice`Run ${step('check-backup-repository')} for this repository, and then prune it again.`,
       });
     }
   } finally {

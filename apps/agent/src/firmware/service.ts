@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import {
   FIRMWARE_VARS_SLOT,
   type FirmwareVolumeKind,
@@ -161,7 +162,7 @@ const requireVolume = ({ name }: VmSpec, volume: Volume | undefined, what: strin
   if (volume !== undefined) return volume;
   throw new AppError('VM_STATE', {
     message: `VM ${name} has no volume for its ${what}, because the job that creates the volume did not finish`,
-    hint: `Repeat the last "quorate vm set ${name}" command.`,
+    hint: advice`Repeat the last change with ${step('edit-vm', name)}.`,
   });
 };
 

@@ -1,7 +1,9 @@
 /** Receives the disks and the firmware state of imported VMs. See DESIGN.md. */
+
 import { join } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { Progress } from '@quorate/core/nodes/link';
+import { advice, step } from '@quorate/core/steps/advice';
 import {
   MAX_DECOMPRESSED_START_BYTES,
   type PlannedPart,
@@ -152,7 +154,7 @@ const decompressStart = async ({ pools, searchPath, signal }: Context, start: Bu
   if (compression === null)
     throw new AppError('IMPORT_SOURCE_INVALID', {
       message: 'the source is not a VMA backup of Proxmox VE, the XML of a libvirt domain, or an OVA file',
-      hint: 'To create a VM from a disk image, run "quorate image create" and then "quorate vm create".',
+      hint: advice`To create a VM from a disk image, run ${step('create-image')} and then ${step('create-vm')}.`,
     });
   return pools.getDriver(LOCAL_POOL_LOCATION).withWorkspace(async ({ dir }) => {
     const path = join(dir, 'start');

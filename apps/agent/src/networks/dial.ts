@@ -1,10 +1,12 @@
 /** Opens TCP connections from this node to its guests, for the tunnels of `quorate ssh` and `quorate vm port-forward`. */
+
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, isIPv4, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { describeIsolationRemedy } from '@quorate/core/networks/isolation';
+import { advice, step } from '@quorate/core/steps/advice';
 import { MAX_GUEST_ADDRESSES_PER_NIC } from '@quorate/core/vms/guest-addresses';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
@@ -55,7 +57,7 @@ export const createGuestDialer =
     if (vm.spec.isolated && nic.network.type === 'bridge')
       throw new AppError('VM_UNREACHABLE', {
         message: `cannot connect to VM ${name}, because it is isolated and has only NICs in bridge networks`,
-        hint: `Use its console, or add a NIC in an overlay network. ${describeIsolationRemedy(name)}`,
+        hint: advice`Use its console, or add a NIC in an overlay network. ${describeIsolationRemedy(name)}`,
       });
     const target = { vm, nic, port, signal };
     try {
@@ -67,7 +69,7 @@ export const createGuestDialer =
         throw new AppError('VM_UNREACHABLE', { message: `cannot connect to VM ${name}`, hint: cause.hint, cause });
       throw new AppError('VM_UNREACHABLE', {
         message: `cannot connect to port ${port} of VM ${name}`,
-        hint: `Check that the guest has booted and listens on the port. To check its security groups, run "quorate network explain @proxy ${name}:${port}".`,
+        hint: advice`Check that the guest has booted and listens on the port. To check its security groups, run ${step('check-connection', null, `@proxy ${name}:${port}`)}.`,
         cause,
       });
     }

@@ -8,6 +8,7 @@ import { statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { ETHERNET_MTU } from '@quorate/core/networks/nic-options';
+import { advice, step, type Wording } from '@quorate/core/steps/advice';
 import { parseRangeList } from '@quorate/core/text/range-list';
 import type { VhostProblem } from '@quorate/core/vms/nic-queues';
 import { exec } from '@quorate/kit/exec';
@@ -207,10 +208,10 @@ const planRepair = (link: Link, desiredTaps: readonly Tap[], links: readonly Lin
 const requireBridge = (tap: Tap, links: readonly Link[]): Link => {
   const { bridge: name, vlan, trunks, mtu = ETHERNET_MTU } = tap;
   const bridge = findBridge(tap, links);
-  const reject = (problem: string, fix: string): never => {
+  const reject = (problem: string, fix: Wording): never => {
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `bridge ${name} ${problem}`,
-      hint: `${fix} on the affected host, or migrate the VM to another host.`,
+      hint: advice`${fix} on the affected host, or migrate the VM to another host.`,
     });
   };
   if (bridge === undefined) return reject('does not exist on this host', 'Create the bridge');
@@ -224,7 +225,7 @@ const requireBridge = (tap: Tap, links: readonly Link[]): Link => {
   if (usableMtu < mtu)
     reject(
       `on this host has an MTU of ${usableMtu}, but the network requires ${mtu}`,
-      `Lower the network's MTU with "quorate network set", raise the MTU of the bridge and its ports`,
+      advice`Lower the network's MTU with ${step('edit-network')}, raise the MTU of the bridge and its ports`,
     );
   return bridge;
 };

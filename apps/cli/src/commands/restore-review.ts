@@ -102,6 +102,6 @@ export const restoreAcceptCommand: CommandFactory = (run) =>
         const accepted = await client.request(AcceptRestoreOutputSchema, (api, callOptions) =>
           api.restore.accept.mutate({ id, rollBack }, callOptions),
         );
-        printResult(session, accepted, () => `${sanitizeLine(describeReviewState(accepted.review))}\n`);
+        printResult(session, accepted, () => `${sanitizeLine(String(describeReviewState(accepted.review)))}\n`);
       }),
     );

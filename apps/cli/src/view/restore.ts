@@ -66,7 +66,7 @@ export const formatReview = (review: RestoreReview): string =>
   formatLines([
     `Review of ${review.id}: ${describeChangeCounts(review)}`,
     ...listReviewWarnings(review),
-    describeReviewState(review),
+    String(describeReviewState(review)),
     ...(review.counts.total === 0 ? [] : ['To list the changes, run: quorate cluster restore status --changes']),
     ...(review.state === 'pending' && review.counts.decisions > 0
       ? ['Records marked [DECIDE] are rolled back only with: quorate cluster restore accept --roll-back ID (or "all")']

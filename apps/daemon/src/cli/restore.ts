@@ -195,7 +195,7 @@ const describeReview = (review: RestoreReview): readonly string[] => [
     ? []
     : [`${describeChangeCounts(review)} To list them, run "quorate cluster restore status --changes".`]),
   ...listReviewWarnings(review),
-  ...(review.isOnHold ? [describeReviewState(review)] : []),
+  ...(review.isOnHold ? [String(describeReviewState(review))] : []),
 ];
 
 const describeReplay = ({

@@ -12,6 +12,7 @@ import type { RestoreReview } from '@quorate/core/cluster-restore/restore/review
 import { listReviewWarnings } from '@quorate/core/cluster-restore/restore/review-text';
 import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
 import { AppError } from '@quorate/core/errors/app-error';
+import { step } from '@quorate/core/steps/advice';
 import { formatTime } from '@quorate/core/text/format';
 import { readRevision } from '@quorate/etcd/database-file';
 import { databaseFilePath } from '@quorate/etcd/etcd-data';
@@ -236,7 +237,7 @@ export const restoreAtBoot = async (
     signal,
   );
   options.report(
-    `restored ${file} (generation ${generation}, revision ${revision}); jobs, schedules, alerts and S3 uploads are suspended until you run "quorate cluster take-over"`,
+    `restored ${file} (generation ${generation}, revision ${revision}); jobs, schedules, alerts and S3 uploads are suspended until you run ${step('take-over')}`,
   );
   for (const warning of listReviewWarnings(review)) options.report(warning);
 };

@@ -2,6 +2,7 @@
  * Runs the node agent of a host. A replica and a plain node differ only in their credentials: the agent of a replica
  * presents the replica's certificate, which it reads from disk, so it also works while the daemon is stopped.
  */
+
 import { setMaxListeners } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { getAgentDir, lockAgentDir } from '@quorate/agent/agent-dir';
@@ -12,6 +13,7 @@ import { createNodeMembership, type NodeIdentity, readNodeIdentity } from '@quor
 import { type AgentOptions, startAgent } from '@quorate/agent/run-agent';
 import type { Config } from '@quorate/core/config/schema';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { shellCommand } from '@quorate/core/steps/advice';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { createAlarm } from '@quorate/kit/alarm';
 import { systemClock as clock } from '@quorate/kit/clock';
@@ -63,7 +65,7 @@ export const runHostAgent = async (options: HostAgentOptions): Promise<'stopped'
     if (role === null && isFirstRun)
       throw new AppError('CONFIG_INVALID', {
         message: 'this host is not a node',
-        hint: 'On a replica, run "sudo quorated node enable". To join another host as a node, run "quorate host add --vms-only" on a replica, and then the printed command on that host.',
+        hint: `On a replica, run "sudo quorated node enable". To join another host as a node, run ${shellCommand('host add --vms-only')} on a replica, and then the printed command on that host.`,
       });
     const result = role === null ? 'stopped' : await runOnce(options, config, role);
     if (result !== 'restart') return result;

@@ -2,6 +2,7 @@
  * Keeps space in the etcd database for Quorate itself. Each replica measures its own member, compacts old revisions
  * when they take too much space, and admits users' data only below a limit. See `modules/cluster/database/DESIGN.md`.
  */
+
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import {
   type DatabaseBudgets,
@@ -9,6 +10,7 @@ import {
   getDatabaseBudgets,
   type SpaceShortage,
 } from '@quorate/core/health/database-space';
+import { advice, step, type Wording } from '@quorate/core/steps/advice';
 import type { EtcdStatus } from '@quorate/etcd/api';
 import { runLoop } from '@quorate/kit/loop';
 import { type CompactionDeps, type FindNeededRevision, startCompaction } from './database-compaction';
@@ -50,13 +52,13 @@ const SHORTAGE_MESSAGES = {
   data: {
     message:
       'the etcd database has no space left for jobs and keys, because the rest is reserved for VMs, backups and membership',
-    hint: 'Retry later. If the error persists, run "quorate cluster database --defrag", which lists the data that uses the most space, and delete jobs or keys that you no longer need. Alternatively, increase etcd.quota_backend_bytes on every replica and restart the replicas one at a time.',
+    hint: advice`Retry later. If the error persists, run ${step('defragment-database')}, which lists the data that uses the most space, and delete jobs or keys that you no longer need. Alternatively, increase etcd.quota_backend_bytes on every replica and restart the replicas one at a time.`,
   },
   file: {
     message: "an etcd member's database file has nearly reached its quota, so new jobs and keys are rejected",
-    hint: 'Run "quorate cluster database --defrag" to shrink the file.',
+    hint: advice`Run ${step('defragment-database')} to shrink the file.`,
   },
-} satisfies Record<SpaceShortage, { message: string; hint: string }>;
+} satisfies Record<SpaceShortage, { message: string; hint: Wording }>;
 
 /** Starts to measure and compact the database, until the signal aborts. An idle replica sends no requests for this. */
 export const startDatabaseSpace = (deps: SpaceDeps) => {

@@ -2,8 +2,10 @@
  * Reads the hold: the state of the whole cluster after a restore, or after a recovery that may have lost writes. Every
  * module asks this file whether it may act. `modules/cluster-restore/review` starts and ends the hold. See its DESIGN.md.
  */
+
 import { StoredReviewSchema } from '@quorate/core/cluster-restore/restore/review';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, type Wording } from '@quorate/core/steps/advice';
 import type { Compare, EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { createFeed } from '@quorate/kit/feed';
 import * as z from 'zod';
@@ -46,8 +48,10 @@ export const reviewUnchanged = (modRevision: bigint): Compare => ({
 });
 
 /** Builds the error `CLUSTER_ON_HOLD`. `refusal` says what is not possible, and until when. */
-export const onHoldError = (refusal: string): AppError =>
-  new AppError('CLUSTER_ON_HOLD', { message: `the cluster is on hold after a restore or a recovery, so ${refusal}` });
+export const onHoldError = (refusal: Wording): AppError =>
+  new AppError('CLUSTER_ON_HOLD', {
+    message: advice`the cluster is on hold after a restore or a recovery, so ${refusal}`,
+  });
 
 export const vmsOnHoldError = (): AppError =>
   onHoldError('no VM can be changed until every host has reported or is confirmed as off');

@@ -1,4 +1,5 @@
 /** The entries of the navigation and their tabs. `routes.ts` maps the paths to the code of the pages. */
+
 import type { Role } from '@quorate/core/access/role';
 import {
   Archive,
@@ -15,6 +16,7 @@ import {
   Settings,
   Users,
 } from 'lucide-react';
+import { pageLink } from '../lib/page-link';
 
 /** One tab of an entry. */
 export type View = {
@@ -34,46 +36,46 @@ export type NavEntry = {
 
 const projectView = (href: string, label: string): View => ({ href, label, followsProject: true });
 
-const LOG = projectView('/events', 'Log');
-const VMS: NavEntry = { label: 'VMs', icon: Monitor, views: [projectView('/vms', 'VMs')] };
-const IMAGES = projectView('/images', 'Images');
+const LOG = projectView(pageLink('/events'), 'Log');
+const VMS: NavEntry = { label: 'VMs', icon: Monitor, views: [projectView(pageLink('/vms'), 'VMs')] };
+const IMAGES = projectView(pageLink('/images'), 'Images');
 const NETWORKS: NavEntry = {
   label: 'Networks',
   icon: Network,
   views: [
-    projectView('/networks', 'Networks'),
-    projectView('/networks?tab=security-groups', 'Security groups'),
-    projectView('/networks?tab=load-balancers', 'Load balancers'),
+    projectView(pageLink('/networks'), 'Networks'),
+    projectView(pageLink('/networks', { tab: 'security-groups' }), 'Security groups'),
+    projectView(pageLink('/networks', { tab: 'load-balancers' }), 'Load balancers'),
   ],
 };
 const VM_BACKUPS: NavEntry['views'] = [
-  projectView('/backups', 'Backups'),
-  projectView('/backups?tab=policies', 'Policies'),
+  projectView(pageLink('/backups'), 'Backups'),
+  projectView(pageLink('/backups', { tab: 'policies' }), 'Policies'),
 ];
 
 /** The groups of entries, from top to bottom. */
 const GROUPS: readonly (readonly NavEntry[])[] = [
   [
-    { label: 'Overview', icon: Gauge, views: [projectView('/', 'Overview')] },
+    { label: 'Overview', icon: Gauge, views: [projectView(pageLink('/'), 'Overview')] },
     VMS,
     {
       label: 'Hosts',
       icon: Server,
       views: [
-        { href: '/hosts', label: 'Hosts' },
-        { href: '/control-plane', label: 'Control plane' },
-        { href: '/hosts?tab=devices', label: 'Devices' },
+        { href: pageLink('/hosts'), label: 'Hosts' },
+        { href: pageLink('/control-plane'), label: 'Control plane' },
+        { href: pageLink('/hosts', { tab: 'devices' }), label: 'Devices' },
       ],
     },
-    { label: 'Storage', icon: HardDrive, views: [{ href: '/storage', label: 'Pools' }, IMAGES] },
+    { label: 'Storage', icon: HardDrive, views: [{ href: pageLink('/storage'), label: 'Pools' }, IMAGES] },
     NETWORKS,
     {
       label: 'Backups',
       icon: Archive,
       views: [
         ...VM_BACKUPS,
-        { href: '/backups?tab=destinations', label: 'Destinations' },
-        { href: '/recovery', label: 'Recovery' },
+        { href: pageLink('/backups', { tab: 'destinations' }), label: 'Destinations' },
+        { href: pageLink('/recovery'), label: 'Recovery' },
       ],
     },
   ],
@@ -81,33 +83,33 @@ const GROUPS: readonly (readonly NavEntry[])[] = [
     {
       label: 'Activity',
       icon: History,
-      views: [{ href: '/incidents', label: 'Incidents' }, projectView('/tasks', 'Tasks'), LOG],
+      views: [{ href: pageLink('/incidents'), label: 'Incidents' }, projectView(pageLink('/tasks'), 'Tasks'), LOG],
     },
     {
       label: 'Jobs and data',
       icon: ListTodo,
       views: [
-        projectView('/jobs', 'Jobs'),
-        { href: '/jobs?tab=schedules', label: 'Schedules' },
-        { href: '/keys', label: 'Keys' },
-        { href: '/files', label: 'Files' },
+        projectView(pageLink('/jobs'), 'Jobs'),
+        { href: pageLink('/jobs', { tab: 'schedules' }), label: 'Schedules' },
+        { href: pageLink('/keys'), label: 'Keys' },
+        { href: pageLink('/files'), label: 'Files' },
       ],
     },
     {
       label: 'Access',
       icon: Users,
       views: [
-        { href: '/access', label: 'Users' },
-        { href: '/projects', label: 'Projects' },
+        { href: pageLink('/access'), label: 'Users' },
+        { href: pageLink('/projects'), label: 'Projects' },
       ],
     },
     {
       label: 'Settings',
       icon: Settings,
       views: [
-        { href: '/settings', label: 'Settings' },
-        { href: '/alerts', label: 'Alerts' },
-        { href: '/certificates', label: 'Certificates' },
+        { href: pageLink('/settings'), label: 'Settings' },
+        { href: pageLink('/alerts'), label: 'Alerts' },
+        { href: pageLink('/certificates'), label: 'Certificates' },
       ],
     },
   ],
@@ -116,15 +118,15 @@ const GROUPS: readonly (readonly NavEntry[])[] = [
 /** The navigation of a user with the member role. */
 const MEMBER_GROUPS: typeof GROUPS = [
   [
-    { label: 'Overview', icon: Gauge, views: [projectView('/', 'Overview')] },
+    { label: 'Overview', icon: Gauge, views: [projectView(pageLink('/'), 'Overview')] },
     VMS,
     { label: 'Images', icon: Disc, views: [IMAGES] },
     NETWORKS,
     { label: 'Backups', icon: Archive, views: VM_BACKUPS },
   ],
   [
-    { label: 'Activity', icon: History, views: [projectView('/jobs', 'Tasks'), LOG] },
-    { label: 'API access', icon: KeyRound, views: [{ href: '/access', label: 'API access' }] },
+    { label: 'Activity', icon: History, views: [projectView(pageLink('/jobs'), 'Tasks'), LOG] },
+    { label: 'API access', icon: KeyRound, views: [{ href: pageLink('/access'), label: 'API access' }] },
   ],
 ];
 

@@ -1,4 +1,5 @@
 import { BrandMark } from '../components/brand-mark';
+import { pageLink } from '../lib/page-link';
 
 /** The page for URLs that match no route. */
 const NotFound = () => (
@@ -7,7 +8,7 @@ const NotFound = () => (
       <BrandMark />
       <h1 className="text-2xl font-semibold tracking-tight">Page not found</h1>
       <p className="text-soft">The URL is incorrect, or it belongs to a different version of Quorate.</p>
-      <a href="/" className="font-medium text-accent underline underline-offset-4">
+      <a href={pageLink('/')} className="font-medium text-accent underline underline-offset-4">
         Go to the overview
       </a>
     </div>

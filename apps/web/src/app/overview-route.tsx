@@ -3,6 +3,7 @@ import { Suspense } from 'react';
 import { Problems } from '../features/overview/problems';
 import { createLazyComponent, useDeferredRender } from '../lib/lazy-component';
 import { navigate } from '../lib/navigate';
+import { pageLink } from '../lib/page-link';
 import { Button } from '../ui/button';
 import { Skeleton } from '../ui/skeleton';
 import { AppFrame } from './app-frame';
@@ -22,7 +23,7 @@ export const OverviewRoute = () => (
         variant="primary"
         icon={Plus}
         disabledReason={disabledReasonFor('developer')}
-        onClick={() => navigate('/vms?new=1')}
+        onClick={() => navigate(pageLink('/vms', { new: true }))}
       >
         Create VM
       </Button>

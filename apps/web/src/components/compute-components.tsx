@@ -9,6 +9,7 @@ import { useApi } from '../lib/api-context';
 import type { ApiFailure } from '../lib/api-failure';
 import { useComputeMutation, useJob, useRefreshCompute } from '../lib/compute-queries';
 import { capitalizeSentence } from '../lib/format';
+import { pageLink, type VmTab } from '../lib/page-link';
 import { useIsMember } from '../lib/project-context';
 import { Button } from '../ui/button';
 import { Notice } from '../ui/notice';
@@ -43,8 +44,7 @@ export const Code = ({ children }: { readonly children: ReactNode }) => (
 );
 
 /** Returns the path of a VM's page, optionally with a tab selected. */
-export const vmPagePath = (name: string, tab?: string): string =>
-  `/vms?name=${encodeURIComponent(name)}${tab ? `&tab=${tab}` : ''}`;
+export const vmPagePath = (name: string, tab?: VmTab): string => pageLink('/vms', { name, tab });
 
 export const VmLink = ({ name }: { readonly name: string }) => (
   <PageLink href={vmPagePath(name)} className={LINK_CLASSES}>
@@ -101,7 +101,7 @@ export const JobFailure = ({ title, jobId, error: { code, message, hint }, child
     <div className="flex flex-wrap items-center gap-x-3 gap-y-2 text-xs">
       {children}
       <FailureDetails failure={{ code: code as ApiFailure['code'], message, hint: '', requestId: '' }} />
-      <PageLink href={`/jobs?id=${jobId}`} className="text-soft underline underline-offset-4">
+      <PageLink href={pageLink('/jobs', { id: jobId })} className="text-soft underline underline-offset-4">
         View job
       </PageLink>
     </div>

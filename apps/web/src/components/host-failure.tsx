@@ -5,6 +5,7 @@ import { toQuorumMember } from '@quorate/core/cluster/quorum';
 import { DOWN_REASONS, listFailureEffects, listSoleData } from '@quorate/core/safety/describe-safety';
 import { useSafety } from '../lib/compute-queries';
 import { capitalize, formatCount } from '../lib/format';
+import { pageLink } from '../lib/page-link';
 import { useProject } from '../lib/project-context';
 import { Panel } from '../ui/panel';
 import { Skeleton } from '../ui/skeleton';
@@ -18,7 +19,7 @@ import { PageLink } from './page-link';
 
 type Fix = { readonly label: string; readonly href: string };
 
-const ADD_REPLICA: Fix = { label: 'Add host', href: '/add-host' };
+const ADD_REPLICA: Fix = { label: 'Add host', href: pageLink('/add-host') };
 
 /** Returns the fix for a failure that would lose the quorum: the page of a voter that is down, or a new replica. */
 export const useQuorumFix = (): Fix & { readonly downHost?: string } => {
@@ -30,15 +31,15 @@ export const useQuorumFix = (): Fix & { readonly downHost?: string } => {
 /** Returns the link to the page on which the user can make the VM survive the failure of its host. */
 export const getFailoverFix = ({ name, reason }: StrandedVm, hasSharedPool: boolean): Fix => {
   if (reason === 'no-quorum') return ADD_REPLICA;
-  if (reason === 'no-storage') return { label: 'View storage', href: '/storage' };
-  if (reason === 'ha-suspended') return { label: 'View the suspension', href: '/hosts' };
+  if (reason === 'no-storage') return { label: 'View storage', href: pageLink('/storage') };
+  if (reason === 'ha-suspended') return { label: 'View the suspension', href: pageLink('/hosts') };
   if (reason === 'needs-confirmation') return { label: 'Move to Ceph or NFS', href: vmPagePath(name) };
   if (reason === 'no-target') return { label: 'Review placement', href: vmPagePath(name, 'placement') };
   if (reason === 'not-needed') return { label: 'Show VM', href: vmPagePath(name) };
   if (reason === 'ha-disabled') return { label: 'Enable HA', href: vmPagePath(name) };
   return hasSharedPool
     ? { label: 'Migrate to a shared pool', href: vmPagePath(name) }
-    : { label: 'Create a shared pool', href: '/storage?new=1' };
+    : { label: 'Create a shared pool', href: pageLink('/storage', { new: true }) };
 };
 
 /** The effects on the quorum and on the VMs as status labels, with a link to the fix if quorum would be lost. */

@@ -1,5 +1,6 @@
 import type { Node } from '@quorate/core/api/nodes';
 import { formatList } from '../lib/format';
+import { pageLink } from '../lib/page-link';
 import { getFullName } from '../lib/resources';
 import { CopyBlock } from '../ui/copy-block';
 import { Notice } from '../ui/notice';
@@ -16,7 +17,7 @@ export const NoUsableNodeNotice = ({ nodes }: { readonly nodes: readonly Node[] 
         <CopyBlock label="Run VMs on this host" hint="run on the host to install QEMU" text={ENABLE_NODE_COMMAND} />
         <p>
           Alternatively,{' '}
-          <PageLink href="/add-host" className={LINK_CLASSES}>
+          <PageLink href={pageLink('/add-host')} className={LINK_CLASSES}>
             add another host
           </PageLink>
           .
@@ -39,7 +40,7 @@ export const NoUsableNodeNotice = ({ nodes }: { readonly nodes: readonly Node[] 
     <Notice tone="warning" title="No host is ready to run VMs">
       <p>
         All hosts are unreachable or in maintenance. See{' '}
-        <PageLink href="/hosts" className={LINK_CLASSES}>
+        <PageLink href={pageLink('/hosts')} className={LINK_CLASSES}>
           Hosts
         </PageLink>
         .

@@ -16,6 +16,7 @@ import { useEffect, useEffectEvent, useState } from 'react';
 import { useApi } from '../lib/api-context';
 import { useRefreshCompute } from '../lib/compute-queries';
 import { capitalizeSentence, formatPlural } from '../lib/format';
+import { pageLink } from '../lib/page-link';
 import { useProjectOptions } from '../lib/project-context';
 import { Button } from '../ui/button';
 import { Checkbox } from '../ui/checkbox';
@@ -38,8 +39,10 @@ type ProtectDialogProps = {
 type PlanInput = { names: string[] | undefined; pool: string | undefined; ha: boolean; backup: boolean };
 
 const FIXES = {
-  'no-shared-pool': <ClusterLink href="/storage">Set up shared storage.</ClusterLink>,
-  'no-destination': <ClusterLink href="/backups?tab=destinations">Add a backup destination.</ClusterLink>,
+  'no-shared-pool': <ClusterLink href={pageLink('/storage')}>Set up shared storage.</ClusterLink>,
+  'no-destination': (
+    <ClusterLink href={pageLink('/backups', { tab: 'destinations' })}>Add a backup destination.</ClusterLink>
+  ),
   other: null,
 } satisfies Record<ProtectionProblem['reason'], unknown>;
 

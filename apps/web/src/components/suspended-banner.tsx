@@ -42,7 +42,7 @@ export const SuspendedBanner = ({ healthChecks }: Pick<ClusterStatus, 'healthChe
           <>
             <p>{healthCheck.impact}</p>
             <p>
-              <TextWithTimes text={capitalizeSentence(healthCheck.evidence)} />
+              <TextWithTimes text={capitalizeSentence(healthCheck.evidence)} steps={healthCheck.steps} />
             </p>
           </>
         }

@@ -1,6 +1,7 @@
 import type { ManifestKind } from '@quorate/core/api/manifest-kinds';
 import { Download, Pencil } from 'lucide-react';
 import { navigate } from '../lib/navigate';
+import { pageLink } from '../lib/page-link';
 import { saveFile } from '../lib/save-file';
 import { useManifestText } from '../lib/use-manifest-text';
 import { Button } from '../ui/button';
@@ -19,11 +20,7 @@ export const YamlDialog = ({ kind, name, onClose }: YamlDialogProps) => {
   const footer = (
     <>
       <Button onClick={onClose}>Close</Button>
-      <Button
-        icon={Pencil}
-        disabledReason={editReason}
-        onClick={() => navigate(`/apply?${new URLSearchParams({ kind, name })}`)}
-      >
+      <Button icon={Pencil} disabledReason={editReason} onClick={() => navigate(pageLink('/apply', { kind, name }))}>
         Edit
       </Button>
       <Button

@@ -17,28 +17,28 @@ type PageParams = {
   '/alerts': Flags<'new'>;
   '/apply': Texts<'kind' | 'name'>;
   '/backups': { tab: 'policies' | 'destinations'; policy: 'edit'; without: 'backup' | 'verified-backup' } & Texts<
-    'name' | 'restore' | 'selector' | 'browse' | 'view' | 'files' | 'path'
+    'name' | 'restore' | 'selector' | 'browse' | 'view' | 'files' | 'path' | 'search'
   > &
     Flags<'import' | 'take'>;
   '/certificates': NoParams;
   '/control-plane': { show: 'database' | 'diagnostics' | 'history' } & Texts<'id' | 'do' | 'of' | 'search'>;
   '/events': Texts<'only' | 'subject'>;
   '/files': Texts<'search'> & Flags<'new'>;
-  '/hosts': { tab: HostTab } & Texts<'name' | 'action'>;
+  '/hosts': Texts<'name' | 'tab' | 'action' | 'search'>;
   '/images': Flags<'new'>;
   '/incidents': Texts<'id'>;
   '/jobs': { tab: 'queues' | 'workers' | 'schedules' } & Texts<'id' | 'kind' | 'phase' | 'queue' | 'search'> &
     Flags<'new' | 'stranded'>;
-  '/keys': Texts<'prefix'> & Flags<'new'>;
+  '/keys': Texts<'prefix' | 'search'> & Flags<'new'>;
   '/networks': { tab: 'security-groups' | 'load-balancers' } & Texts<'name' | 'search' | 'from' | 'to' | 'port'> &
     Flags<'new' | 'check'>;
   '/projects': Flags<'new'>;
   '/recovery': { kit: 'new' };
   '/settings': { tab: 'downloads' };
   '/sign-in': NoParams;
-  '/storage': Texts<'name' | 'replace'> & Flags<'new' | 'enable'>;
+  '/storage': Texts<'name' | 'replace' | 'search'> & Flags<'new' | 'enable'>;
   '/tasks': Texts<'id'>;
-  '/vms': { tab: VmTab } & Texts<'name' | 'node' | 'selector' | 'state' | 'do'> & Flags<'new' | 'window'>;
+  '/vms': { tab: VmTab } & Texts<'name' | 'node' | 'selector' | 'state' | 'do' | 'search'> & Flags<'new' | 'window'>;
 };
 
 export type PagePath = keyof PageParams;

@@ -5,6 +5,7 @@
 
 import * as z from 'zod';
 import { AppError } from '../errors/app-error';
+import { advice, step } from '../steps/advice';
 
 /**
  * All cluster roles, from lowest to highest. A member has only project roles. A viewer reads everything except secrets,
@@ -81,7 +82,7 @@ export const missingScopeError = (
         }
       : {
           message: `${subject} requires the scope ${scope}, which the API token ${name} does not have`,
-          hint: `Use an API token whose scopes include ${scope}. See "quorate token create".`,
+          hint: advice`Use an API token whose scopes include ${scope}. See ${step('create-token')}.`,
         }),
     data: { neededScope: scope, scopes },
   });

@@ -2,6 +2,7 @@
 
 import * as z from 'zod';
 import { JobIdSchema } from '../jobs/job-id-schema';
+import { StepsSchema } from '../steps/step-schema';
 import { ComputeNameSchema } from '../vms/vm';
 import { CONSENT_FIELD, ConsequenceSchema } from './consequences';
 import { MANIFEST_KINDS, ManifestKindSchema } from './manifest-kinds';
@@ -39,6 +40,7 @@ const ManifestProblemSchema = z.object({
   code: z.string(),
   message: z.string().describe('For a schema violation, the text follows the name of the field: "must be a list".'),
   hint: z.string().optional(),
+  steps: StepsSchema,
 });
 export type ManifestProblem = z.infer<typeof ManifestProblemSchema>;
 

@@ -1,5 +1,7 @@
 /** The API of the task log, which lists long operations, cluster restores, and the jobs and changes of VMs. */
+
 import * as z from 'zod';
+import { StepsSchema } from '../steps/step-schema';
 
 /**
  * The rows of the exclusion table (`../tasks/exclusion.ts`):
@@ -32,6 +34,7 @@ export const TaskFailureSchema = z.object({
   code: z.string().describe('An error code.'),
   message: z.string(),
   hint: z.string().nullable(),
+  steps: StepsSchema,
   log: z.string().describe("The end of a program's output, for callers who may change the task."),
 });
 export type TaskFailure = z.infer<typeof TaskFailureSchema>;

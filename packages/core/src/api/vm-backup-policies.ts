@@ -2,9 +2,11 @@
  * API schemas for VM backup policies, which back up the VMs that match a label selector on a schedule. The policy for
  * cluster backups is in `backup-policy.ts`.
  */
+
 import * as z from 'zod';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { LabelSelectorSchema } from '../resources/label-selector';
+import { step } from '../steps/advice';
 import { FullNameSchema } from '../vms/vm';
 import { defineKind, type ResourceOf, SelectorSchema } from './resources';
 import {
@@ -60,7 +62,7 @@ export const vmBackupPolicyKind = defineKind({
   noun: 'VM backup policy',
   command: 'backup policy',
   scope: 'project',
-  restoreRejection: 'has a destination that must be checked; use "quorate backup policy create" instead',
+  restoreRejection: `has a destination that must be checked; use ${step('create-backup-policy')} instead`,
   example: {
     name: 'nightly',
     spec: {

@@ -2,10 +2,12 @@
  * API schemas for VM backups. A backup is a point-in-time copy of a VM's disks, and can be restored without the
  * original VM or its image.
  */
+
 import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { JOB_ID_PATTERN, JobIdSchema } from '../jobs/job-id-schema';
 import { ProjectNameSchema } from '../resources/names';
+import { advice, step, type Wording } from '../steps/advice';
 import { pluralize } from '../text/format';
 import { VerificationOutcomeSchema } from '../vm-backups/backup-calls';
 import { ComputeNameSchema, FullNameSchema, VmIdSchema } from '../vms/vm';
@@ -246,10 +248,10 @@ export type DeleteVmBackupInput = z.output<typeof DeleteVmBackupInputSchema>;
  *
  * @param deadlinesMs - The end of each backup's recovery period in Unix milliseconds, or 0 if it has none.
  */
-export const getDeletedBackupsHint = (deadlinesMs: readonly number[]): string => {
+export const getDeletedBackupsHint = (deadlinesMs: readonly number[]): Wording => {
   const lastMs = deadlinesMs.reduce((latestMs, deadlineMs) => Math.max(latestMs, deadlineMs), 0);
   const end = lastMs === 0 ? '' : ` The last period ends at ${new Date(lastMs).toISOString()}.`;
-  return `Deleted backups are removed within a day after their recovery period ends.${end} To remove them earlier, list them with "quorate backup list --deleted", and run "quorated backup purge ID" as root on a replica.`;
+  return advice`Deleted backups are removed within a day after their recovery period ends.${end} To remove them earlier, list them with ${step('list-deleted-vm-backups')}, and run "quorated backup purge ID" as root on a replica.`;
 };
 
 /** The repository whose next prune frees the space of a backup that root has removed. */
@@ -285,8 +287,7 @@ export type VmBackupScanResult = z.output<typeof VmBackupScanResultSchema>;
 
 /** Explains an entry of `replacedProjects`, for the job's log and the CLI. */
 export const describeReplacedProject = (name: string): string =>
-  `Skipped the VM backups of another project that was also named ${name}. ` +
-  `To give them to project ${name}, run "quorate backup scan --accept-project ${name}".`;
+  `Skipped the VM backups of another project that was also named ${name}. To give them to project ${name}, run ${step('scan-backups', null, `--accept-project ${name}`)}.`;
 
 /** Explains the field `unsupported` of a scan's result, for the job's log and the CLI. */
 export const describeUnsupportedBackups = (count: number): string =>

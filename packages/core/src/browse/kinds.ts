@@ -12,6 +12,7 @@
 import { FOREIGN_KIND, parseForeignKey } from '../api/foreign-keys';
 import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
 import { RETIRED_KINDS } from '../old-data/migrations';
+import { step } from '../steps/advice';
 
 type KindTraits = {
   /**
@@ -76,7 +77,8 @@ const RESOURCE_RECORDS = Object.fromEntries(
     {
       ...RESTORED_RESOURCES[plural],
       rejection:
-        restoreRejection ?? 'is a resource that must be validated again; create it with "quorate apply" instead',
+        restoreRejection ??
+        `is a resource that must be validated again; create it with ${step('apply-manifest')} instead`,
       ...(storedSecrets && { secrets: storedSecrets }),
     },
   ]),
@@ -91,7 +93,7 @@ const KINDS = {
   // A restore does not invalidate a kit that was created after the backup.
   'recovery-kit': { restored: 'newer' },
   'acme/settings': {
-    rejection: 'would order certificates again if restored; use "quorate cluster certificate acme" instead',
+    rejection: `would order certificates again if restored; use ${step('set-up-acme')} instead`,
     secrets: ['ciphertext'],
     restored: 'ask',
   },
@@ -102,7 +104,7 @@ const KINDS = {
     restored: 'newer',
   },
   'acme/uploaded': {
-    rejection: 'must be validated again; use "quorate cluster certificate upload" instead',
+    rejection: `must be validated again; use ${step('upload-certificate')} instead`,
     secrets: ['ciphertext'],
     restored: 'ask',
   },
@@ -114,7 +116,7 @@ const KINDS = {
   'restore-review/withheld': { category: 'internal', restored: 'merged' },
   'restore-review/gap': { category: 'internal', restored: 'merged' },
   'settings/cluster': {
-    rejection: 'can change who may sign in and must be validated again; use "quorate settings set" instead',
+    rejection: `can change who may sign in and must be validated again; use ${step('edit-settings')} instead`,
     secrets: ['secrets'],
     restored: 'newer',
   },
@@ -140,7 +142,10 @@ const KINDS = {
   // A restore deletes all sessions, because some may have been revoked after the snapshot was created.
   'access/sessions': { rejection: CREDENTIAL_REASON, secrets: ['sha256', 'idToken'], restored: 'always-deleted' },
   'access/api-tokens': { rejection: CREDENTIAL_REASON, secrets: ['sha256'], restored: 'merged' },
-  'access/groups': { rejection: 'grants access to projects; use "quorate project grant" instead', restored: 'merged' },
+  'access/groups': {
+    rejection: `grants access to projects; use ${step('grant-project-role')} instead`,
+    restored: 'merged',
+  },
   'access/account-lockouts': { category: 'internal', restored: 'old' },
   'access/address-counts': { category: 'internal', restored: 'old' },
   'access/used-nonces': { category: 'internal', restored: 'merged' },
@@ -149,7 +154,7 @@ const KINDS = {
   removals: { rejection: CLUSTER_STATE_REASON, category: 'internal', restored: 'deleted' },
   active: { category: 'internal', restored: 'deleted' },
   duties: {
-    rejection: 'stores the current leader preference and maintenance state; use "quorate cluster member set" instead',
+    rejection: `stores the current leader preference and maintenance state; use ${step('edit-member')} instead`,
     restored: 'old',
   },
   rejoins: { restored: 'expires' },
@@ -160,8 +165,7 @@ const KINDS = {
   'maintenance/defragmenting': { category: 'internal', restored: 'deleted' },
 
   'alerts/channels': {
-    rejection:
-      'is an alert channel that would receive alerts again if restored; use "quorate alert channel set" instead',
+    rejection: `is an alert channel that would receive alerts again if restored; use ${step('edit-alert-channel')} instead`,
     secrets: ['ciphertext'],
     restored: 'ask',
     statusFields: ['failure'],
@@ -187,8 +191,7 @@ const KINDS = {
   'budget-charges': { category: 'internal', restored: 'old' },
 
   'backups/policy': {
-    rejection:
-      'is the backup policy, and restoring it could delete backups; use "quorate cluster backup policy set" instead',
+    rejection: `is the backup policy, and restoring it could delete backups; use ${step('edit-cluster-backup-policy')} instead`,
     restored: 'ask',
   },
   'backups/snapshots': { rejection: FILES_ON_DISK_REASON, category: 'status', restored: 'old' },
@@ -202,8 +205,7 @@ const KINDS = {
   'backups/record-undos': { category: 'internal', restored: 'old' },
 
   'kv/keys': {
-    rejection:
-      'would reuse a version number that clients have already seen; copy its value and use "quorate kv put" instead',
+    rejection: `would reuse a version number that clients have already seen; copy its value and use ${step('put-key')} instead`,
     restored: 'old',
   },
   'kv/commits': { category: 'internal', restored: 'old' },
@@ -212,7 +214,7 @@ const KINDS = {
   'kv/usage': { category: 'internal', restored: 'old' },
 
   'files/names': {
-    rejection: 'refers to file contents that backups do not include; upload the file again with "quorate file put"',
+    rejection: `refers to file contents that backups do not include; upload the file again with ${step('upload-file')}`,
     restored: 'old',
   },
   // A restore deletes these markers, because the same contents may have been uploaded again after the snapshot.
@@ -223,12 +225,12 @@ const KINDS = {
   'compute/nodes': { ...RESOURCE_RECORDS['compute/nodes'], category: 'status' },
   'compute/vnis': { category: 'internal', restored: 'newer' },
   'compute/vm-backups': {
-    rejection: 'describes the current contents of a storage pool or bucket; use "quorate backup scan" instead',
+    rejection: `describes the current contents of a storage pool or bucket; use ${step('scan-backups')} instead`,
     secrets: ['disks'],
     restored: 'old',
   },
   'compute/backup-repositories': {
-    rejection: 'describes the current contents of a storage pool or bucket; use "quorate backup scan" instead',
+    rejection: `describes the current contents of a storage pool or bucket; use ${step('scan-backups')} instead`,
     secrets: ['password', 'nextPassword', 'keySalt', 'retainedBucket.ciphertext'],
     restored: 'old',
   },
@@ -237,7 +239,7 @@ const KINDS = {
   // These times keep the jobs, events and VM backups of a deleted project from a later project with the same name.
   'compute/project-deletions': { category: 'internal', restored: 'newer' },
   'compute/catalogs': {
-    rejection: 'names a server that new VMs trust; check its URL, and use "quorate image catalog set" instead',
+    rejection: `names a server that new VMs trust; check its URL, and use ${step('edit-catalog')} instead`,
     restored: 'ask',
   },
   'compute/operations': { category: 'internal', restored: 'old' },
@@ -255,7 +257,7 @@ const KINDS = {
   'compute/nodes-alive': { category: 'internal', restored: 'deleted' },
 
   'hosts/bmcs': {
-    rejection: 'controls the power of a server and must be tested again; use "quorate host bmc set" instead',
+    rejection: `controls the power of a server and must be tested again; use ${step('edit-bmc')} instead`,
     secrets: ['ciphertext'],
     restored: 'newer',
   },
@@ -265,7 +267,7 @@ const KINDS = {
     restored: 'old',
   },
   'hosts/storage': {
-    rejection: 'refers to a running Ceph cluster; run "quorate storage enable --attach" instead',
+    rejection: `refers to a running Ceph cluster; run ${step('enable-storage', null, '--attach')} instead`,
     restored: 'newer',
   },
 

@@ -1,6 +1,7 @@
 /** Previews how removing or promoting a member would change quorum and failure tolerance, and whether that is safe. */
 
 import { AppError } from '../errors/app-error';
+import { step } from '../steps/advice';
 import { REVOKE_EXPORT_NOTICE } from '../text/pool-access';
 import { outageCause } from './outage-summary';
 import { type QuorumMember, reportQuorum, withSlowAsDown } from './quorum';
@@ -126,7 +127,7 @@ const describeConsequences = (member: QuorumMember, { before, after, verdict }: 
   lines.push(
     member.role === 'learner'
       ? "The host's certificates are revoked immediately."
-      : 'The host\'s certificates are revoked immediately. Like every voter, it stores the CA key and the cluster key. If untrusted people could read its disk, run "quorate cluster rotate --ca" and "quorate cluster rotate --key" afterward.',
+      : `The host's certificates are revoked immediately. Like every voter, it stores the CA key and the cluster key. If untrusted people could read its disk, run ${step('rotate-ca')} and ${step('rotate-cluster-key')} afterward.`,
   );
   lines.push(REVOKE_EXPORT_NOTICE);
   lines.push(`To return to the cluster, ${displayName(member)} must join again. The data on its disk is not deleted.`);

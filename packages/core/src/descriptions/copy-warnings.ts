@@ -2,12 +2,14 @@
  * Describes how traffic can find a clone or a restored copy, which has the labels of its original. The API returns the
  * result as warnings, and in the copy's plan. See docs/guides/virtual-machines.md.
  */
-import type { Warning } from '../api/warnings';
+
+import { toWarning, type Warning } from '../api/warnings';
 import { describeIsolationRemedy } from '../networks/isolation';
 import type { LoadBalancerSpec } from '../networks/load-balancer';
 import type { SecurityGroupSpec } from '../networks/security-rules';
 import { compileSelector } from '../resources/label-selector';
 import type { Labels } from '../resources/metadata';
+import { advice } from '../steps/advice';
 import type { NetworkConfig } from '../vms/vm';
 
 export type VmCopy = {
@@ -93,10 +95,11 @@ export const listCopyWarnings = (copy: VmCopy, selectors: VmSelectors): Warning[
   ];
 };
 
-const describeIsolatedCopy = (name: string): Warning => ({
-  code: 'COPY_IS_ISOLATED',
-  message: `VM ${name} is isolated, so it has no connection to other VMs or to the outside. ${describeIsolationRemedy(name)}`,
-});
+const describeIsolatedCopy = (name: string): Warning =>
+  toWarning(
+    'COPY_IS_ISOLATED',
+    advice`VM ${name} is isolated, so it has no connection to other VMs or to the outside. ${describeIsolationRemedy(name)}`,
+  );
 
 const warn = (code: string, names: readonly string[], format: (list: string) => string): Warning[] => {
   if (names.length === 0) return [];

@@ -4,6 +4,7 @@ import { builtInRule, canRetryKind } from '../jobs/built-in-kinds';
 import { canRetryJob } from '../jobs/commit-points';
 import type { JobRecord } from '../jobs/job-record';
 import type { JobPhase } from '../jobs/phase';
+import { advice, step, stepsOf, type Wording } from '../steps/advice';
 
 type JobState = {
   readonly id: string;
@@ -16,10 +17,10 @@ export const getJobError = (job: JobState): NonNullable<JobRecord['error']> | nu
   const { error } = job.record;
   if (error === undefined) return null;
   const hint = error.hint ?? queueHint(job, error.code);
-  return hint === null ? error : { ...error, hint };
+  return hint === null ? error : { ...error, hint: String(hint), ...stepsOf(error, hint) };
 };
 
-const queueHint = ({ id, phase, record: { kind } }: JobState, code: string): string | null => {
+const queueHint = ({ id, phase, record: { kind } }: JobState, code: string): Wording | null => {
   const repeatCommand = `run "${builtInRule(kind)?.command}" again`;
   if (phase === 'cancelled')
     return canRetryJob({ kind, phase })
@@ -28,5 +29,5 @@ const queueHint = ({ id, phase, record: { kind } }: JobState, code: string): str
   if (code !== 'WORKER_LOST') return null;
   if (phase !== 'quarantined') return 'The job will run again automatically.';
   const cause = 'Check whether the host that ran the job is overloaded or was restarted.';
-  return `${cause} Then ${canRetryKind(kind) ? `run "quorate job retry ${id}"` : repeatCommand}.`;
+  return advice`${cause} Then ${canRetryKind(kind) ? advice`run ${step('retry-job', id)}` : repeatCommand}.`;
 };

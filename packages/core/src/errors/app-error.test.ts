@@ -66,7 +66,7 @@ describe('errorTable', () => {
       expect(code).toMatch(/^[A-Z][A-Z_]+$/);
       expect(definition.http).toBeGreaterThanOrEqual(400);
       expect(definition.exit).toBeGreaterThan(0);
-      expect(definition.remedy, code).toMatch(/[.)]$/);
+      expect(String(definition.remedy), code).toMatch(/[.)]$/);
       expect(isErrorCode(code)).toBe(true);
     }
     expect(isErrorCode('toString')).toBe(false);

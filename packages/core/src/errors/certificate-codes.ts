@@ -1,4 +1,5 @@
 /** The error codes of TLS certificates. `cluster-codes.ts` includes them. */
+import { advice, step } from '../steps/advice';
 import type { ErrorDefinition } from './error-definition';
 
 export const certificateErrors = {
@@ -18,8 +19,7 @@ export const certificateErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 69,
-    remedy:
-      'Quorate retries automatically. After you fix the cause, run "quorate cluster certificate acme --renew" to retry now.',
+    remedy: advice`Quorate retries automatically. After you fix the cause, run ${step('renew-certificate')} to retry now.`,
   },
   CERTIFICATE_PASSWORD_WRONG: {
     http: 400,

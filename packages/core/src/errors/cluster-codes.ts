@@ -2,6 +2,7 @@
  * The error codes for etcd, backups, certificates, joins, membership, recovery and restore. `codes.ts` merges them into
  * the full error table.
  */
+import { advice, step } from '../steps/advice';
 import { certificateErrors } from './certificate-codes';
 import type { ErrorDefinition } from './error-definition';
 import { joinErrors } from './join-codes';
@@ -24,8 +25,7 @@ export const clusterErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 69,
-    remedy:
-      'Reinstall the etcd version that last used this data. Run "quorate cluster status" to see which version you can upgrade to.',
+    remedy: advice`Reinstall the etcd version that last used this data. Run ${step('show-control-plane')} to see which version you can upgrade to.`,
   },
   UPGRADE_UNSUPPORTED: {
     http: 409,
@@ -68,14 +68,13 @@ export const clusterErrors = {
     http: 404,
     trpc: 'NOT_FOUND',
     exit: 66,
-    remedy: 'The job was evicted from the history or deleted. Check the retention with "quorate job queue show".',
+    remedy: advice`The job was evicted from the history or deleted. Check the retention with ${step('show-queue')}.`,
   },
   NO_SPACE: {
     http: 507,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy:
-      'The etcd database is full. Run "quorate cluster database --defrag" to see what uses the space and to reclaim unused space.',
+    remedy: advice`The etcd database is full. Run ${step('defragment-database')} to see what uses the space and to reclaim unused space.`,
   },
   ETCD_CORRUPT: {
     http: 503,
@@ -136,8 +135,7 @@ export const clusterErrors = {
     http: 507,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy:
-      'Increase the quota of the bucket, or keep fewer backups with "quorate cluster backup policy set --retention N". The upload is retried automatically.',
+    remedy: advice`Increase the quota of the bucket, or keep fewer backups with ${step('edit-cluster-backup-policy', null, '--retention N')}. The upload is retried automatically.`,
   },
   OBJECT_STORE_REFUSED: {
     http: 409,
@@ -156,8 +154,7 @@ export const clusterErrors = {
     http: 507,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 75,
-    remedy:
-      'Free up space on the disk, or use a different disk. To keep fewer backups, run "quorate cluster backup policy set --retention N".',
+    remedy: advice`Free up space on the disk, or use a different disk. To keep fewer backups, run ${step('edit-cluster-backup-policy', null, '--retention N')}.`,
   },
   LEARNER_READ_ONLY: {
     http: 503,
@@ -228,7 +225,7 @@ export const clusterErrors = {
     http: 404,
     trpc: 'NOT_FOUND',
     exit: 65,
-    remedy: 'Run "quorate cluster member list" to see the members.',
+    remedy: advice`Run ${step('list-members')} to see the members.`,
   },
   MEMBER_REMOVED: {
     http: 503,
@@ -241,8 +238,7 @@ export const clusterErrors = {
     http: 403,
     trpc: 'FORBIDDEN',
     exit: 77,
-    remedy:
-      'A removed host requests to rejoin automatically. Check "quorate cluster member rejoin", or run "quorated join … --force" on that host.',
+    remedy: advice`A removed host requests to rejoin automatically. Check ${step('list-rejoin-requests')}, or run "quorated join … --force" on that host.`,
   },
   MEMBER_REMOVE_UNSAFE: {
     http: 409,
@@ -260,8 +256,7 @@ export const clusterErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy:
-      'Wait until "quorate cluster member list" shows that the member is reachable and has caught up, then retry.',
+    remedy: advice`Wait until ${step('list-members')} shows that the member is reachable and has caught up, then retry.`,
   },
   NOT_ACTIVE: {
     http: 503,
@@ -297,22 +292,19 @@ export const clusterErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy:
-      'The cluster is on hold after a restore or a recovery. Run "quorate cluster restore status" to see what it is waiting for.',
+    remedy: advice`The cluster is on hold after a restore or a recovery. Run ${step('show-cluster-restore')} to see what it is waiting for.`,
   },
   CLONE_SUSPENDED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy:
-      'Jobs, schedules, alerts and S3 uploads are suspended in a cloned or restored cluster. If this cluster replaces the original, run "quorate cluster take-over".',
+    remedy: advice`Jobs, schedules, alerts and S3 uploads are suspended in a cloned or restored cluster. If this cluster replaces the original, run ${step('take-over')}.`,
   },
   CLUSTER_SHUTTING_DOWN: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy:
-      'Retry after the cluster has been powered on again, or cancel the shutdown with "quorate task cancel cluster.shutdown".',
+    remedy: advice`Retry after the cluster has been powered on again, or cancel the shutdown with ${step('cancel-task', 'cluster.shutdown')}.`,
   },
   RECOVERY_REFUSED: {
     http: 409,
@@ -337,8 +329,7 @@ export const clusterErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy:
-      'Save a recovery kit with "quorate cluster recovery-kit create --to FILE", and run the command again. A script that creates the kit later can add --skip-recovery-kit.',
+    remedy: advice`Save a recovery kit with ${step('create-recovery-kit', null, '--to FILE')}, and run the command again. A script that creates the kit later can add --skip-recovery-kit.`,
   },
   RECOVERY_KIT_REFUSED: {
     http: 403,
@@ -351,8 +342,7 @@ export const clusterErrors = {
     http: 412,
     trpc: 'PRECONDITION_FAILED',
     exit: 75,
-    remedy:
-      'Nothing has changed. Run "quorate cluster restore apply --dry-run NAME" to see each failed check and how to fix it.',
+    remedy: advice`Nothing has changed. Run ${step('restore-cluster', null, '--dry-run NAME')} to see each failed check and how to fix it.`,
   },
   IDEMPOTENCY_BUDGET_FULL: {
     http: 429,

@@ -7,6 +7,7 @@
  * no permission, 78 configuration.
  */
 
+import { advice, shellCommand, step } from '../steps/advice';
 import { clusterErrors } from './cluster-codes';
 import { computeErrors } from './compute-codes';
 import { deviceErrors } from './device-codes';
@@ -66,7 +67,7 @@ export const errorTable = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Run "quorate file list" to see which hosts store the file. Start those hosts, or upload the file again.',
+    remedy: advice`Run ${step('list-files')} to see which hosts store the file. Start those hosts, or upload the file again.`,
   },
   PAYLOAD_TOO_LARGE: { http: 413, trpc: 'PAYLOAD_TOO_LARGE', exit: 64, remedy: 'Send a smaller request body.' },
   HEADERS_TOO_LARGE: {
@@ -108,8 +109,7 @@ export const errorTable = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
-    remedy:
-      'Sign in, or ask an administrator for an account. If you lost your credentials, run one of these commands as root on a control plane host: "quorated user reset-password NAME" for a password, or "quorate token create NAME --role ROLE --to FILE" for an API token.',
+    remedy: `Sign in, or ask an administrator for an account. If you lost your credentials, run one of these commands as root on a control plane host: "quorated user reset-password NAME" for a password, or ${shellCommand('token create NAME --role ROLE --to FILE')} for an API token.`,
   },
   SETUP_SECRET_INVALID: {
     http: 401,
@@ -295,26 +295,25 @@ export const errorTable = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
-    remedy: 'The job does not allow this action in its current phase. Check the phase with "quorate job show".',
+    remedy: advice`The job does not allow this action in its current phase. Check the phase with ${step('show-job')}.`,
   },
   JOB_COMMITTED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 65,
-    remedy: 'The job has passed its commit point and can no longer be canceled. Wait for it with "quorate job wait".',
+    remedy: advice`The job has passed its commit point and can no longer be canceled. Wait for it with ${step('wait-for-job')}.`,
   },
   JOB_FAILED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 10,
-    remedy:
-      'Check the cause with "quorate job show" and "quorate job logs". To run the job again, use "quorate job retry".',
+    remedy: advice`Check the cause with ${step('show-job')} and ${step('show-job-logs')}. To run the job again, use ${step('retry-job')}.`,
   },
   JOB_CANCELLED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 11,
-    remedy: 'The job was canceled, or a job that it depends on failed. To run the job again, use "quorate job retry".',
+    remedy: advice`The job was canceled, or a job that it depends on failed. To run the job again, use ${step('retry-job')}.`,
   },
   JOB_QUARANTINED: {
     http: 409,
@@ -370,14 +369,13 @@ export const errorTable = {
     http: 504,
     trpc: 'TIMEOUT',
     exit: 75,
-    remedy: 'Retry the request. If the problem persists, run "quorate cluster status".',
+    remedy: advice`Retry the request. If the problem persists, run ${step('show-control-plane')}.`,
   },
   OUTCOME_UNKNOWN: {
     http: 504,
     trpc: 'TIMEOUT',
     exit: 13,
-    remedy:
-      'The change may have been applied. When the cluster responds again, check "quorate cluster audit list" before you run the command again.',
+    remedy: advice`The change may have been applied. When the cluster responds again, check ${step('show-audit-log')} before you run the command again.`,
   },
   CANCELLED: { http: 499, trpc: 'TIMEOUT', exit: 130, remedy: 'The operation was canceled. Run it again if needed.' },
   UNSUPPORTED: {

@@ -1,4 +1,5 @@
 /** The error codes for nodes, storage pools, images and VMs. `codes.ts` merges them into the full error table. */
+import { advice, step } from '../steps/advice';
 import type { ErrorDefinition } from './error-definition';
 
 const conflict = { http: 409, trpc: 'CONFLICT', exit: 65 } as const;
@@ -14,8 +15,7 @@ export const computeErrors = {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 69,
-    remedy:
-      'Check that the host is running and can reach the control plane hosts. Run "quorate node list" to see its status.',
+    remedy: advice`Check that the host is running and can reach the control plane hosts. Run ${step('list-nodes')} to see its status.`,
   },
   NODE_UNSCHEDULABLE: {
     ...conflict,
@@ -23,8 +23,7 @@ export const computeErrors = {
   },
   DATA_LOSS_NOT_ALLOWED: {
     ...conflict,
-    remedy:
-      'Review the change with "quorate apply --diff". To accept the loss, pass --allow-data-loss (allowDataLoss in the API).',
+    remedy: advice`Review the change with ${step('apply-manifest', null, '--diff')}. To accept the loss, pass --allow-data-loss (allowDataLoss in the API).`,
   },
   CONSEQUENCES_NOT_ACCEPTED: {
     http: 412,
@@ -40,8 +39,7 @@ export const computeErrors = {
   },
   DRAIN_INCOMPLETE: {
     ...conflict,
-    remedy:
-      'Do not reboot the host yet. Review the remaining VMs with "quorate host maintenance --vms-only NAME --dry-run", and start the maintenance again.',
+    remedy: advice`Do not reboot the host yet. Review the remaining VMs with ${step('drain-host', null, 'NAME --dry-run')}, and start the maintenance again.`,
   },
   QEMU_MISSING: { ...conflict, remedy: 'Run "sudo quorated node enable" on that host. The command installs QEMU.' },
   QEMU_FAILED: {
@@ -54,8 +52,7 @@ export const computeErrors = {
     http: 403,
     trpc: 'FORBIDDEN',
     exit: 77,
-    remedy:
-      'Use a pool, bridge, VLAN or port that "quorate project show" lists, or ask an administrator to allow more.',
+    remedy: advice`Use a pool, bridge, VLAN or port that ${step('show-project')} lists, or ask an administrator to allow more.`,
   },
   BACKUP_RETAINED: {
     http: 403,
@@ -65,22 +62,20 @@ export const computeErrors = {
   },
   BACKUP_LOCATION_UNTRUSTED: {
     ...conflict,
-    remedy:
-      'Use the object store or a trusted host, restrict the storage pool to trusted hosts, or run "quorate host set --trust NAME".',
+    remedy: advice`Use the object store or a trusted host, restrict the storage pool to trusted hosts, or run ${step('trust-host', null, 'NAME')}.`,
   },
   VM_PROTECTED: {
     ...conflict,
-    remedy: 'Turn off deletion protection first with "quorate vm set NAME --no-deletion-protection".',
+    remedy: advice`Turn off deletion protection first with ${step('edit-vm', null, 'NAME --no-deletion-protection')}.`,
   },
   VM_BUSY: {
     ...conflict,
     exit: 75,
-    remedy:
-      'Another job is in progress for this VM. Find the job with "quorate vm show", then wait for it or cancel it.',
+    remedy: advice`Another job is in progress for this VM. Find the job with ${step('show-vm')}, then wait for it or cancel it.`,
   },
   VM_STATE: {
     ...conflict,
-    remedy: 'The VM does not allow this operation in its current state. Check the state with "quorate vm show".',
+    remedy: advice`The VM does not allow this operation in its current state. Check the state with ${step('show-vm')}.`,
   },
   VM_UNREACHABLE: {
     ...conflict,
@@ -89,15 +84,13 @@ export const computeErrors = {
   },
   VM_SHUTDOWN_TIMEOUT: {
     ...conflict,
-    remedy:
-      'Shut down the VM from inside the guest, use a longer timeout, or power it off with "quorate vm stop --force".',
+    remedy: advice`Shut down the VM from inside the guest, use a longer timeout, or power it off with ${step('power-off-vm')}.`,
   },
   POOL_FULL: {
     http: 507,
     trpc: 'PRECONDITION_FAILED',
     exit: 73,
-    remedy:
-      'Free up space in the storage pool, choose another pool ("quorate storage list"), or migrate a VM with "quorate vm migrate NAME --pool OTHER".',
+    remedy: advice`Free up space in the storage pool, choose another pool (${step('list-pools')}), or migrate a VM with ${step('migrate-vm', null, 'NAME --pool OTHER')}.`,
   },
   POOL_UNUSABLE: {
     ...conflict,
@@ -130,8 +123,7 @@ export const computeErrors = {
   },
   SITE_RESTORE_INCOMPLETE: {
     ...conflict,
-    remedy:
-      'Fix the reported causes, and run "quorate cluster site restore" again. The command restores only what is missing.',
+    remedy: advice`Fix the reported causes, and run ${step('restore-site')} again. The command restores only what is missing.`,
   },
   INSTANT_RESTORE_FAILED: {
     ...conflict,
@@ -156,7 +148,7 @@ export const computeErrors = {
   REPOSITORY_CORRUPT: {
     ...conflict,
     exit: 65,
-    remedy: 'Run "quorate backup list" to see which backups are corrupt. Check the storage, and back up again.',
+    remedy: advice`Run ${step('show-vm-backups')} to see which backups are corrupt. Check the storage, and back up again.`,
   },
   IMAGE_INVALID: {
     http: 422,
@@ -168,7 +160,7 @@ export const computeErrors = {
     http: 422,
     trpc: 'BAD_REQUEST',
     exit: 65,
-    remedy: 'Export a single VM as an OVA file, or import its disk with "quorate image create".',
+    remedy: advice`Export a single VM as an OVA file, or import its disk with ${step('create-image')}.`,
   },
   IMPORT_SOURCE_INVALID: {
     http: 422,
@@ -182,7 +174,7 @@ export const computeErrors = {
   },
   IMPORT_NOT_CONFIRMED: {
     ...conflict,
-    remedy: 'Shut down the source of the imported VM, and then run "quorate vm import --confirm".',
+    remedy: advice`Shut down the source of the imported VM, and then run ${step('confirm-vm-import')}.`,
   },
   IMPORT_BOOT_TEST_FAILED: {
     ...conflict,
@@ -190,17 +182,16 @@ export const computeErrors = {
   },
   VOLUME_ENCRYPTED: {
     ...conflict,
-    remedy: 'Restore the backup as a new VM with "quorate restore", and unlock the volume in that VM.',
+    remedy: advice`Restore the backup as a new VM with ${step('restore-vm')}, and unlock the volume in that VM.`,
   },
   FILE_SYSTEM_UNREADABLE: {
     ...conflict,
-    remedy: 'Try another backup, or restore this backup as a new VM with "quorate restore".',
+    remedy: advice`Try another backup, or restore this backup as a new VM with ${step('restore-vm')}.`,
   },
   FILE_RESTORE_ENDED: { ...conflict, remedy: 'Retry. The backup is opened again automatically.' },
   BACKUP_VERIFICATION_FAILED: {
     ...conflict,
-    remedy:
-      'Run "quorate backup show" to see the verification result. If the VM itself is the cause, fix it and create a new backup.',
+    remedy: advice`Run ${step('show-vm-backup')} to see the verification result. If the VM itself is the cause, fix it and create a new backup.`,
   },
   IN_USE: {
     ...conflict,

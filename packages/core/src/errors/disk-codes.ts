@@ -1,4 +1,5 @@
 /** The error codes for the disks and mounts of hosts. `codes.ts` merges them into the full error table. */
+import { advice, step } from '../steps/advice';
 import type { ErrorDefinition } from './error-definition';
 
 const conflict = { http: 409, trpc: 'CONFLICT', exit: 65 } as const;
@@ -6,8 +7,7 @@ const conflict = { http: 409, trpc: 'CONFLICT', exit: 65 } as const;
 export const diskErrors = {
   DISK_IN_USE: {
     ...conflict,
-    remedy:
-      'Choose a disk that "quorate host disk list" shows as available. If it shows old storage, run "quorate host disk wipe" first.',
+    remedy: advice`Choose a disk that ${step('show-host-disks')} shows as available. If it shows old storage, run ${step('wipe-host-disk')} first.`,
   },
   DISK_CHANGED: {
     ...conflict,

@@ -1,4 +1,5 @@
 /** The error codes of host management. They are part of the table in `codes.ts`. */
+import { advice, step } from '../steps/advice';
 import type { ErrorDefinition } from './error-definition';
 
 export const hostErrors = {
@@ -38,8 +39,7 @@ export const hostErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 69,
-    remedy:
-      'Run "quorate task list" to see the operation. If it has stopped, fix the cause and resume it, or cancel it.',
+    remedy: advice`Run ${step('list-tasks')} to see the operation. If it has stopped, fix the cause and resume it, or cancel it.`,
   },
   HOST_NETWORK_READ_ONLY: {
     http: 409,
@@ -64,14 +64,13 @@ export const hostErrors = {
     http: 503,
     trpc: 'SERVICE_UNAVAILABLE',
     exit: 69,
-    remedy:
-      'Run "quorate storage status", and start the storage hosts that are offline. Ceph needs most of its monitors.',
+    remedy: advice`Run ${step('show-storage')}, and start the storage hosts that are offline. Ceph needs most of its monitors.`,
   },
   STORAGE_NOT_ENABLED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 69,
-    remedy: 'Run "quorate storage enable" to set up replicated storage.',
+    remedy: advice`Run ${step('enable-storage')} to set up replicated storage.`,
   },
   STORAGE_CHECK_FAILED: {
     http: 409,
@@ -83,25 +82,24 @@ export const hostErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 69,
-    remedy: 'Nothing was changed. Add a disk with "quorate storage add-disk" first.',
+    remedy: advice`Nothing was changed. Add a disk with ${step('add-storage-disk')} first.`,
   },
   HOST_ONLINE: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 69,
-    remedy:
-      'Only a dead host can be replaced. Power off the host, and wait until "quorate host list" shows it as offline.',
+    remedy: advice`Only a dead host can be replaced. Power off the host, and wait until ${step('list-hosts')} shows it as offline.`,
   },
   HOST_REPLACEMENT_INCOMPLETE: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 69,
-    remedy: 'Fix the cause that the message names, and run "quorate host replace --finish NAME" again.',
+    remedy: advice`Fix the cause that the message names, and run ${step('finish-host-replacement', null, 'NAME')} again.`,
   },
   OPERATION_IN_PROGRESS: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Another operation is in the way. Run "quorate task list" to see it. Wait for it, or cancel it.',
+    remedy: advice`Another operation is in the way. Run ${step('list-tasks')} to see it. Wait for it, or cancel it.`,
   },
 } as const satisfies Record<string, ErrorDefinition>;

@@ -1,4 +1,5 @@
 // The error codes for joining a cluster and adopting a host. They are part of the error table in `codes.ts`.
+import { advice, shellCommand, step } from '../steps/advice';
 import type { ErrorDefinition } from './error-definition';
 
 export const joinErrors = {
@@ -6,13 +7,13 @@ export const joinErrors = {
     http: 401,
     trpc: 'UNAUTHORIZED',
     exit: 77,
-    remedy: 'Create a new join token with "quorate host add".',
+    remedy: advice`Create a new join token with ${step('add-host')}.`,
   },
   JOIN_TOKEN_EXHAUSTED: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 77,
-    remedy: 'The join token has reached its usage limit. Create a new token with "quorate host add".',
+    remedy: advice`The join token has reached its usage limit. Create a new token with ${step('add-host')}.`,
   },
   JOIN_FINGERPRINT_MISMATCH: {
     http: 403,
@@ -37,13 +38,13 @@ export const joinErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Choose a different --name, or remove the old member with "quorate cluster member remove <id>".',
+    remedy: advice`Choose a different --name, or remove the old member with ${step('remove-member', null, '<id>')}.`,
   },
   JOIN_PEER_URL_TAKEN: {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy: 'Set a different etcd.peer_url, or remove the old member with "quorate cluster member remove <id>".',
+    remedy: advice`Set a different etcd.peer_url, or remove the old member with ${step('remove-member', null, '<id>')}.`,
   },
   JOIN_CLUSTER_TOKEN_MISMATCH: {
     http: 409,
@@ -61,8 +62,7 @@ export const joinErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 75,
-    remedy:
-      'A cluster certificate has expired or is not valid yet. If it is the CA certificate, run "quorate cluster rotate --ca" on a host of the cluster, then join again.',
+    remedy: `A cluster certificate has expired or is not valid yet. If it is the CA certificate, run ${shellCommand('cluster rotate --ca')} on a host of the cluster, then join again.`,
   },
   JOIN_CLOCK_SKEW: {
     http: 409,

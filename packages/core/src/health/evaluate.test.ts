@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { JoinProgress } from '../cluster/join-saga';
 import type { Member } from '../cluster/member';
 import { reportQuorum } from '../cluster/quorum';
+import { ACTIONS } from '../steps/actions';
 import { NO_BACKUPS } from './backup-health';
 import { buildHealthCheck, HEALTH_CHECK_CODES } from './catalog';
 import { evaluateHealthChecks, evaluatePublished } from './evaluate';
@@ -731,6 +732,17 @@ describe('the health check catalog', () => {
       expect(text).not.toMatch(/undefined|null|NaN|\[object/);
     }
     expect(check.title).toMatch(/[.]$/);
+  });
+
+  it('gives every quoted command that has an action as a step', () => {
+    const commands = Object.values(ACTIONS).map(({ command }) => `"quorate ${command}`);
+    const incomplete = HEALTH_CHECK_CODES.filter((code) => {
+      const { remedy, steps = [] } = buildHealthCheck(code);
+      const rest = steps.reduce((text, { command }) => text.replaceAll(`"${command}"`, ''), remedy);
+      // A command for another host is no step.
+      return commands.some((command) => rest.includes(command)) && !/" (on another|as root on that) host/.test(rest);
+    });
+    expect(incomplete).toEqual([]);
   });
 
   it('reads a check whose code is retired', () => {

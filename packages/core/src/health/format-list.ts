@@ -1,3 +1,6 @@
+import type { Action } from '../steps/actions';
+import { step, type Wording } from '../steps/advice';
+
 /** Joins up to `limit` items with commas, and summarizes the rest as "and N more". */
 export const formatList = (texts: readonly string[], limit = 5): string =>
   texts.length > limit ? `${texts.slice(0, limit).join(', ')} and ${texts.length - limit} more` : texts.join(', ');
@@ -19,6 +22,6 @@ export const shorten = (reason: string): string =>
 export const countVms = (items: readonly { readonly vm: string }[], singular: string, plural = singular): string =>
   items.length === 1 ? `VM ${items[0]?.vm} ${singular}` : `${items.length} VMs ${plural}`;
 
-/** Returns the VM's name for a command, or a placeholder if there are several VMs. */
-export const toVmArgument = (items: readonly { readonly vm: string }[]): string =>
-  (items.length === 1 ? items[0]?.vm : undefined) ?? 'NAME';
+/** Returns a step for the only VM, or with a placeholder if there are several VMs. */
+export const stepForVms = (action: Action, items: readonly { readonly vm: string }[], rest = ''): Wording =>
+  items.length === 1 ? step(action, items[0]?.vm, rest) : step(action, null, `NAME ${rest}`.trim());

@@ -8,6 +8,7 @@ import { type Member, MemberIdSchema } from '../cluster/member';
 import { type LinkPair, reportPartitionedQuorum } from '../cluster/partitions';
 import { toQuorumMember } from '../cluster/quorum';
 import { QuorumReportSchema } from '../cluster/reports';
+import { step } from '../steps/advice';
 import { pluralize } from '../text/format';
 import type { HealthCheckCode } from './catalog';
 import type { HealthCheck } from './health-check';
@@ -113,9 +114,7 @@ export const formatHostedVms = (vms: readonly HostedVm[]): string => {
 export const describeHostedVms = (host: string, vms: readonly HostedVm[]): string[] => {
   if (vms.length === 0) return [];
   const haNote = vms.some(({ ha }) => ha) ? ' An HA VM also crashes, and then boots on another host.' : '';
-  return [
-    `A reboot of ${host} would stop ${formatHostedVms(vms)}.${haNote} Run "quorate host maintenance --vms-only ${host}" first.`,
-  ];
+  return [`A reboot of ${host} would stop ${formatHostedVms(vms)}.${haNote} Run ${step('drain-host', host)} first.`];
 };
 
 /**

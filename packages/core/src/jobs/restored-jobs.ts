@@ -2,6 +2,7 @@
  * Decides what becomes of an unfinished job in restored or recovered data. Such a job may have ended in any way in the
  * data that was replaced. See "Jobs in restored data" in the DESIGN.md of the daemon's jobs module.
  */
+import { advice, step, stepsOf, type Wording } from '../steps/advice';
 import { builtInRule } from './built-in-kinds';
 import type { JobRecord } from './job-record';
 
@@ -15,6 +16,8 @@ export const OBSOLETE_END = {
   },
 } as const;
 
+const toHintFields = (hint: Wording) => ({ hint: String(hint), ...stepsOf(hint) });
+
 /** A requested cluster backup contains its own job as running, although that job has succeeded. */
 const OBSOLETE_BACKUP_END = {
   kind: 'cancelled',
@@ -22,7 +25,7 @@ const OBSOLETE_BACKUP_END = {
     code: 'CANCELLED',
     message:
       'if the cluster was restored from the backup of this job, the job has succeeded; this record is obsolete, because a backup is written while its job is still running',
-    hint: 'Run "quorate cluster backup list" to see the backup.',
+    ...toHintFields(advice`Run ${step('list-cluster-backups')} to see the backup.`),
   },
 } as const;
 
@@ -34,7 +37,7 @@ export const getObsoleteRunEnd = ({ kind }: Pick<JobRecord, 'kind'>) =>
 export const INTERRUPTED_ERROR = {
   code: 'CONFLICT',
   message: 'the cluster was restored or recovered after the operation was requested, and it may have taken effect',
-  hint: 'Check the VM with "quorate vm show", and request the operation again if necessary.',
+  ...toHintFields(advice`Check the VM with ${step('show-vm')}, and request the operation again if necessary.`),
 } as const;
 
 /**

@@ -9,6 +9,7 @@
 import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { AppError } from '../errors/app-error';
+import { advice, step } from '../steps/advice';
 import { describeIssue } from '../text/validation';
 import { CHECKSUM_LENGTH, computeChecksum, hasValidChecksum } from './checksum';
 import { FINGERPRINT_RULE, isFingerprint } from './fingerprint';
@@ -106,7 +107,7 @@ const decodeBody = (body: string): Invitation => {
   return invitation;
 };
 
-const HINT = 'Copy the invitation again, or create a new one with "quorate host add".';
+const HINT = advice`Copy the invitation again, or create a new one with ${step('add-host')}.`;
 const invalidInvitation = (message: string): AppError => new AppError('INVALID_INPUT', { message, hint: HINT });
 
 /** Lists the path and message of each issue. Values are omitted, because one of them is the token. */

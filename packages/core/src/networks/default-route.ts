@@ -1,5 +1,7 @@
 /** Chooses the NIC through which a guest reaches other subnets. Pure. */
+
 import { AppError } from '../errors/app-error';
+import { advice, step } from '../steps/advice';
 import type { VmNic } from '../vms/vm';
 
 type Nic = Pick<VmNic, 'network' | 'defaultRoute' | 'forwards'>;
@@ -13,7 +15,7 @@ export const requireGateway = ({ network }: Pick<Nic, 'network'>): void => {
   if (hasGateway({ network })) return;
   throw new AppError('INVALID_INPUT', {
     message: `a NIC in network ${network.name} cannot have the default route, because the network has no gateway`,
-    hint: `Set a gateway with "quorate network set ${network.name} --gateway ADDRESS", or choose another NIC.`,
+    hint: advice`Set a gateway with ${step('edit-network', network.name, '--gateway ADDRESS')}, or choose another NIC.`,
   });
 };
 

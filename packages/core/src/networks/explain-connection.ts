@@ -4,6 +4,7 @@
  */
 
 import { AppError } from '../errors/app-error';
+import { advice, step } from '../steps/advice';
 import { cidrContains, isIpv6, toHostCidr } from '../text/ip-ranges';
 import { resolveAllowedAddresses } from '../vms/allowed-addresses';
 import type { NetworkConfig, VmNic } from '../vms/vm';
@@ -308,7 +309,10 @@ export const explainConnection = (input: ExplainConnectionInput, cluster: Explai
     });
   const requireKnown = (text: string, noun: string, known: readonly { readonly name: string }[]): void => {
     if (isAddress(text) || text === PROXY_SOURCE || known.some(({ name }) => name === text)) return;
-    throw new AppError('NOT_FOUND', { message: `${noun} ${text} does not exist`, hint: 'Run "quorate vm list".' });
+    throw new AppError('NOT_FOUND', {
+      message: `${noun} ${text} does not exist`,
+      hint: advice`Run ${step('list-vms')}.`,
+    });
   };
   requireKnown(input.from, 'VM', cluster.vms);
   requireKnown(input.to, 'VM or load balancer', [...cluster.vms, ...cluster.balancers]);

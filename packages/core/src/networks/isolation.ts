@@ -1,3 +1,5 @@
+import { advice, step, type Wording } from '../steps/advice';
+
 /** Returns the sentence that tells a user how to end the isolation of a VM. */
-export const describeIsolationRemedy = (name: string): string =>
-  `To end the isolation, run "quorate vm set ${name} --no-isolated".`;
+export const describeIsolationRemedy = (name: string): Wording =>
+  advice`To end the isolation, run ${step('edit-vm', name, '--no-isolated')}.`;

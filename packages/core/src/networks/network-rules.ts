@@ -2,8 +2,10 @@
  * Defines which destinations the guests of an overlay network may reach. Replicas send the cluster's protected endpoints and
  * the administrator's rules to each node, whose network service compiles them into a filter.
  */
+
 import * as z from 'zod';
 import { DEFAULT_PROJECT } from '../resources/metadata';
+import { step } from '../steps/advice';
 import { cidrContains, toHostCidr } from '../text/ip-ranges';
 import { CLOUD_METADATA_ADDRESSES } from './cloud-metadata';
 import { ALL_ADDRESSES, type ClusterHost, ClusterHostSchema } from './host-list';
@@ -273,7 +275,7 @@ export const checkDestination = (
   );
   if (protections.length > 0 && !matching.some((rule) => rule.isAllowed && rule.firstPort > 0))
     return deny(
-      `This port of the control plane, the object store, Ceph or NFS is protected.${describeReporters(protections, address)} See "quorate network set".`,
+      `This port of the control plane, the object store, Ceph or NFS is protected.${describeReporters(protections, address)} See ${step('edit-network')}.`,
     );
   const owners = hosts.filter(({ ranges }) => ranges.some(hasAddress));
   const isOpen = openings.some(
@@ -282,7 +284,7 @@ export const checkDestination = (
   if (owners.length > 0 && !isOpen && !matching.some(({ opensHosts }) => opensHosts)) {
     const name = owners.find((host) => host.name !== undefined)?.name;
     return deny(
-      `The address belongs to ${name === undefined ? 'the control plane' : `host ${name}`}. Guests reach the hosts only with a rule of network ${network} such as "allow ${address}${port === 0 ? '' : `:${port}`}". See "quorate network set".`,
+      `The address belongs to ${name === undefined ? 'the control plane' : `host ${name}`}. Guests reach the hosts only with a rule of network ${network} such as "allow ${address}${port === 0 ? '' : `:${port}`}". See ${step('edit-network')}.`,
     );
   }
   if (matching[0] === undefined)

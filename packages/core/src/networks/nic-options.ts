@@ -1,5 +1,7 @@
 /** The slot, model, VLANs, rate limit and filters of a NIC: how they are planned and validated. Pure. */
+
 import { AppError } from '../errors/app-error';
+import { advice, step } from '../steps/advice';
 import { parseRangeList } from '../text/range-list';
 import { validateAllowedAddresses } from '../vms/allowed-addresses';
 import { getSlot, MAX_NICS, type NetworkConfig, type VmNic } from '../vms/vm';
@@ -49,7 +51,7 @@ export const validateTrunks = ({
   if (network.type === 'overlay' || network.vlan !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `VLAN trunks require a bridge network without a VLAN, which network ${network.name} is not`,
-      hint: 'Create such a network with "quorate network create NAME --bridge BRIDGE".',
+      hint: advice`Create such a network with ${step('create-network', null, 'NAME --bridge BRIDGE')}.`,
     });
   if (securityGroups || antiSpoofing)
     throw new AppError('INVALID_INPUT', {
@@ -118,7 +120,7 @@ export const planNicOptions = (
   if (network.type === 'overlay' && (vlan || rateLimitMbps))
     throw new AppError('INVALID_INPUT', {
       message: `${vlan ? 'a VLAN tag' : 'a rate limit'} requires a bridge network, but ${network.name} is an overlay network`,
-      hint: 'Create a bridge network with "quorate network create NAME --bridge BRIDGE".',
+      hint: advice`Create a bridge network with ${step('create-network', null, 'NAME --bridge BRIDGE')}.`,
     });
   if (vlan && network.vlan !== undefined && vlan !== network.vlan)
     throw new AppError('INVALID_INPUT', {
@@ -188,6 +190,6 @@ export const findBridgeProblem = (
   if (vlans !== undefined && !found?.isVlanAware)
     return `cannot use VLAN ${vlans}, because its bridge ${bridge} is not VLAN-aware (vlan_filtering is off)`;
   if (found !== undefined && found.mtu < mtu)
-    return `has an MTU of ${found.mtu} on bridge ${bridge}, but network ${name} requires ${mtu} (to lower it, run "quorate network set ${name} --mtu ${found.mtu}")`;
+    return `has an MTU of ${found.mtu} on bridge ${bridge}, but network ${name} requires ${mtu} (to lower it, run ${step('edit-network', name, `--mtu ${found.mtu}`)})`;
   return null;
 };

@@ -2,7 +2,9 @@
  * Parses an OVF descriptor into the VM that it describes. It supports OVF 0.9, 1.x and 2.x (DMTF DSP0243). OVF has no
  * standard way to describe firmware, so the extensions of VMware and VirtualBox are also read.
  */
+
 import { type ExportedHardware, MAX_SOURCE_NICS } from '../api/vm-import';
+import { step } from '../steps/advice';
 import {
   sortNics,
   toBoundedList,
@@ -254,7 +256,7 @@ const readDevices = (vm: OvfSystem, descriptor: Parameters<typeof listDisks>[0])
   const order = readBootOrder(vm, [...[...disks, ...nics].map(({ item }) => item), ...cds]);
   const toPosition = (index: number) => (index < 0 ? null : index);
   if (cds.some((item) => getText(item, 'hostresource') !== ''))
-    vm.notes.push('The media in the CD drives are not imported. Import each ISO file with "quorate image create".');
+    vm.notes.push(`The media in the CD drives are not imported. Import each ISO file with ${step('create-image')}.`);
   return {
     disks: disks.map(({ item, disk }) => ({ ...disk, bootPosition: toPosition(order.indexOf(item)) })),
     nics: nics.map(({ item, nic }) => ({ ...nic, bootPosition: toPosition(order.indexOf(item)) })),

@@ -1,5 +1,7 @@
 /** Chooses the hardware for the named devices of a VM, and describes what such a VM cannot do. */
+
 import { AppError } from '../errors/app-error';
+import { advice, step, stepsOf } from '../steps/advice';
 import {
   type DeviceSelector,
   formatSelector,
@@ -42,7 +44,7 @@ const findGrantProblem = ({ project, devices = [] }: RequestingVm, definitions: 
   if (denied !== undefined)
     return {
       message: `device ${denied.name} does not exist or is not granted to project ${project}`,
-      hint: `Run "quorate host device list". An administrator can run "quorate host device set DEVICE --grant ${project}".`,
+      hint: advice`Run ${step('list-devices')}. An administrator can run ${step('edit-device', null, `DEVICE --grant ${project}`)}.`,
     };
   return null;
 };
@@ -118,6 +120,6 @@ export const PASSTHROUGH_LIMITS =
 export const getOmittedDeviceWarnings = (devices: readonly { readonly name: string }[] | undefined, vm: string) => {
   const names = nameDevices(devices);
   if (names === null) return [];
-  const message = `VM ${vm} does not get ${names} of the original, or any data on that hardware. To add a device, run "quorate vm set ${vm} --device NAME".`;
-  return [{ code: 'DEVICES_OMITTED', message }];
+  const message = advice`VM ${vm} does not get ${names} of the original, or any data on that hardware. To add a device, run ${step('edit-vm', vm, '--device NAME')}.`;
+  return [{ code: 'DEVICES_OMITTED', message: String(message), ...stepsOf(message) }];
 };

@@ -10,6 +10,7 @@ import { type GroupDefinition, requiresFirewall } from '../networks/security-gro
 import { getUsableMemoryBytes, type NodeFacts, type NodeState } from '../nodes/node';
 import { isTrustedNode, type NodeTrust } from '../nodes/node-trust';
 import type { Labels } from '../resources/metadata';
+import { advice, step, type Wording } from '../steps/advice';
 import { compareNatural } from '../text/natural-order';
 import { hasAntiAffinity } from '../vms/placement-rules';
 import { getOwnedVolumes, type NetworkConfig, type PoolLocation, type VmSpec } from '../vms/vm';
@@ -90,8 +91,7 @@ const HOST_RESERVED_BYTES = 512 * MIB;
  */
 const MIN_FREE_BYTES = 32 * MIB;
 const MAX_NODES_IN_ERROR = 8;
-const NO_NODES_HINT =
-  'Run "sudo quorated node enable" on a control plane host, or add a host with "quorate host add --vms-only". A host that has just started needs a few seconds to register.';
+const NO_NODES_HINT = advice`Run "sudo quorated node enable" on a control plane host, or add a host with ${step('add-host', null, '--vms-only')}. A host that has just started needs a few seconds to register.`;
 
 const findFirewallProblem = (vm: PlacementVm, node: PlacementNode, { securityGroups = [] }: PlacementCluster) =>
   !hasCapability(node, 'firewall') && requiresFirewall(securityGroups, vm)
@@ -326,9 +326,9 @@ const noNodeError = ({ vm, node }: PlacementRequest, nodes: readonly PlacementNo
   });
 };
 
-const describeNodes = (nodes: readonly PlacementNode[]): string =>
+const describeNodes = (nodes: readonly PlacementNode[]): Wording =>
   nodes.length > MAX_NODES_IN_ERROR
-    ? 'Run "quorate node list" to list the hosts.'
+    ? advice`Run ${step('list-nodes')} to list the hosts.`
     : `Existing hosts: ${nodes.map(({ name }) => name).join(', ')}.`;
 
 const formatMib = (bytes: number): string => `${Math.floor(bytes / MIB)} MiB`;

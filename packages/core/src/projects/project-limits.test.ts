@@ -38,7 +38,8 @@ it('limits VMs by their budget, unless the quota grants more', () => {
     findProjectViolations({ name: 'shop', spec: projectKind.spec.parse(input), used: { ...NO_USAGE, vms: 250 } }, [
       { after: { vms: 1 } },
     ]);
-  expect(check({})).toMatchObject([{ code: 'QUOTA_EXCEEDED', hint: expect.stringContaining('--budget vms=LIMIT') }]);
+  expect(check({})).toMatchObject([{ code: 'QUOTA_EXCEEDED' }]);
+  expect(String(check({})[0]?.hint)).toContain('--budget vms=LIMIT');
   expect(check({ quota: { vms: 251 } })).toEqual([]);
   expect(check({ budgets: { vms: 251 } })).toEqual([]);
 });

@@ -2,6 +2,7 @@
 
 import { isPortInRanges } from '../networks/load-balancer';
 import { listNicVlans } from '../networks/nic-options';
+import { advice, step, type Wording, withSteps } from '../steps/advice';
 import { formatBytes } from '../text/format';
 import { getSavedMemoryLimits } from '../vms/guest-memory';
 import type { VmSnapshot, VmSpec } from '../vms/vm';
@@ -28,7 +29,7 @@ export type ProjectViolation = {
   readonly field: keyof ProjectDemand;
   readonly code: 'QUOTA_EXCEEDED' | 'PROJECT_RESTRICTED';
   readonly message: string;
-  readonly hint: string;
+  readonly hint: Wording;
 };
 
 type LimitedProject = { readonly name: string; readonly spec: ProjectSpec; readonly used: ProjectUsage };
@@ -143,7 +144,7 @@ const findForbiddenUses = ({ name, spec }: LimitedProject, change: DemandChange,
         field,
         code: 'PROJECT_RESTRICTED' as const,
         message: `project ${name} is not allowed to ${action} ${value} (allowed: ${String(spec[field]) || 'none'})`,
-        hint: `An administrator can allow this with "quorate project set ${name} ${option} LIST".`,
+        hint: advice`An administrator can allow this with ${step('edit-project', name, `${option} LIST`)}.`,
       })),
   );
 
@@ -163,15 +164,15 @@ const findExceededQuota = (
     total += growth;
     if (total <= limit) continue;
     if (limit !== quota && field === 'vms') {
-      const { message, hint } = createBudgetError({ name, spec }, field, { required });
-      return { index, field, code: 'QUOTA_EXCEEDED', message, hint };
+      const { message, hint, steps } = createBudgetError({ name, spec }, field, { required });
+      return { index, field, code: 'QUOTA_EXCEEDED', message, hint: withSteps(hint, steps) };
     }
     return {
       index,
       field,
       code: 'QUOTA_EXCEEDED',
       message: `project ${name} would exceed its ${QUOTA_LABELS[field]} quota: ${formatQuotaAmount(field, required)} required in total, ${formatQuotaAmount(field, limit)} allowed`,
-      hint: `Delete what the project no longer needs, or ask an administrator to run "quorate project set ${name} ${QUOTA_OPTIONS[field]} LIMIT".`,
+      hint: advice`Delete what the project no longer needs, or ask an administrator to run ${step('edit-project', name, `${QUOTA_OPTIONS[field]} LIMIT`)}.`,
     };
   }
   return null;

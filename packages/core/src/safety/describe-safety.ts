@@ -1,7 +1,9 @@
 /** Describes a safety report for users. The Overview page and `quorate status` show the same sentences. */
+
 import type { ClusterStatus } from '../api/cluster';
 import type { DownReason, HostFailure, OutageReason, SafetyReport } from '../api/safety';
 import type { VmCoverage } from '../api/vm-backup-policies';
+import { shellCommand } from '../steps/advice';
 import { RECENT_BACKUP_DAYS } from './backup-gap';
 
 export type SafetyVerdict = {
@@ -49,7 +51,7 @@ const HARMLESS_OUTAGES: readonly OutageReason[] = ['paused', 'starting'];
 const MAX_NAMES = 5;
 const NO_QUORUM_DETAILS = [
   'Without quorum, HA VMs are powered off unless their disks are in Ceph. Other VMs keep running.',
-  'To see the VMs of one host, run "quorate vm list" as root on that host.',
+  `To see the VMs of one host, run ${shellCommand('vm list')} as root on that host.`,
 ];
 
 const count = (number: number, singular: string, plural: string): string =>

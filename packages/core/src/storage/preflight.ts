@@ -2,6 +2,7 @@
 
 import { withoutPrefixLength } from '../hosts/network/config';
 import { type Check, type CheckResult, failed, passed, warning } from '../plans/check';
+import { step } from '../steps/advice';
 import { formatBytes, formatElapsed, pluralize } from '../text/format';
 import { cidrContains } from '../text/ip-ranges';
 import { computeCapacity, type HostDisk, sumByHost } from './capacity';
@@ -143,7 +144,7 @@ const checkMembership = ({ name, preflight: { membership } }: RespondingHost, vi
     ? []
     : [
         failed(
-          `${name} already belongs to the Ceph cluster ${membership.fsid}. If you have restored a cluster backup, run "quorate storage enable --attach".`,
+          `${name} already belongs to the Ceph cluster ${membership.fsid}. If you have restored a cluster backup, run ${step('enable-storage', null, '--attach')}.`,
         ),
       ];
 
@@ -231,10 +232,10 @@ const checkLink = (name: string, link: Link | undefined, network: string | null)
         : `${name} has no address for Ceph in the storage network ${network}. Add one in the host's network settings.`,
     );
   const { address, speedMbps } = link;
-  const advice = 'Ceph needs 1 Gbit/s, and 10 Gbit/s is recommended.';
-  if (speedMbps === null) return warning(`The speed of the link of ${name} (${address}) is unknown. ${advice}`);
+  const requirement = 'Ceph needs 1 Gbit/s, and 10 Gbit/s is recommended.';
+  if (speedMbps === null) return warning(`The speed of the link of ${name} (${address}) is unknown. ${requirement}`);
   const summary = `The link of ${name} (${address}) has ${speedMbps < 1_000 ? `${speedMbps} Mbit/s` : `${speedMbps / 1_000} Gbit/s`}.`;
-  if (speedMbps < LINK_SPEED_MBPS.failed) return failed(`${summary} ${advice}`);
+  if (speedMbps < LINK_SPEED_MBPS.failed) return failed(`${summary} ${requirement}`);
   if (speedMbps >= LINK_SPEED_MBPS.warning) return passed(summary);
   const sharing = network === null ? ' Ceph shares the link with etcd, so consider a separate storage network.' : '';
   return warning(`${summary} It limits the disk speed of all VMs, and 10 Gbit/s is recommended.${sharing}`);

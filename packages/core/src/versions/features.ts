@@ -2,8 +2,10 @@
  * Feature gates for mixed-version clusters. During a rolling upgrade, a feature that older replicas cannot handle stays
  * disabled. It is enabled automatically when the last replica has been upgraded.
  */
+
 import type { Member } from '../cluster/member';
 import { AppError } from '../errors/app-error';
+import { advice, step } from '../steps/advice';
 import { compareNatural } from '../text/natural-order';
 
 export type FeatureGate = {
@@ -48,6 +50,6 @@ export const requireFeature = (
   if (old.length === 0) return;
   throw new AppError('CONFLICT', {
     message: `${gate.name} requires Quorate ${gate.since} on every control plane host, but ${old.join(', ')}`,
-    hint: 'Upgrade the cluster first, with "quorate cluster upgrade".',
+    hint: advice`Upgrade the cluster first, with ${step('upgrade-cluster')}.`,
   });
 };

@@ -1,5 +1,7 @@
 /** The rules for a VM whose disks are still being copied from a backup. The functions are pure. */
+
 import { AppError } from '../errors/app-error';
+import { advice, step } from '../steps/advice';
 import { getOwnedVolumes, includesVolume, type RestoreReport, type VmSpec, type Volume } from '../vms/vm';
 import { getAttachedDisks, type SlottedDisk } from '../vms/vm-disks';
 
@@ -40,7 +42,7 @@ export const requireRestoreComplete = ({ name, restore }: Pick<VmSpec, 'name' | 
   if (restore === undefined) return;
   throw new AppError('VM_BUSY', {
     message: `VM ${name} is still being restored, and this operation requires complete disks`,
-    hint: `Wait for the copy with "quorate vm wait --restore ${name}", and retry.`,
+    hint: advice`Wait for the copy with ${step('wait-for-vm-restore', name)}, and retry.`,
     data: { isFinal: false },
   });
 };

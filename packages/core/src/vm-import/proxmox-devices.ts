@@ -1,4 +1,5 @@
 /** Reads the disks, NICs and boot order of a Proxmox VE VM. Omitted values have the defaults of qm.conf(5). */
+
 import {
   type ExportedDisk,
   ExportedDnsSchema,
@@ -7,6 +8,7 @@ import {
   IpConfigSchema,
   MAX_SOURCE_NICS,
 } from '../api/vm-import';
+import { step } from '../steps/advice';
 import { MAX_DISKS, VlanSchema } from '../vms/vm';
 import type { Properties, ProxmoxConfig } from './proxmox-config';
 import {
@@ -174,7 +176,7 @@ const readCloudInit = ({ config, notes }: ProxmoxSource, nicKeys: readonly strin
   ].find((reason) => reason !== false);
   if (obstacle !== undefined) {
     notes.push(
-      `The cloud-init drive is not imported. Its addresses are not converted, because ${obstacle}. If the guest needs them, configure them in the guest or with "quorate vm cloud-init set".`,
+      `The cloud-init drive is not imported. Its addresses are not converted, because ${obstacle}. If the guest needs them, configure them in the guest or with ${step('edit-cloud-init')}.`,
     );
     return null;
   }

@@ -1,4 +1,5 @@
 import { AppError } from '../errors/app-error';
+import { advice, step } from '../steps/advice';
 import type { VmSpec } from './vm';
 
 /**
@@ -13,6 +14,6 @@ export const requireUnprotected = (
   if (deletionProtection !== true) return;
   throw new AppError('VM_PROTECTED', {
     message: `cannot ${action} VM ${name}, because the VM has deletion protection`,
-    hint: `Turn off the protection first with "quorate vm set ${name} --no-deletion-protection".`,
+    hint: advice`Turn off the protection first with ${step('edit-vm', name, '--no-deletion-protection')}.`,
   });
 };

@@ -1,6 +1,8 @@
 /** The rule that an imported VM does not start until a user has confirmed that its source is off. Pure. */
+
 import * as z from 'zod';
 import { AppError } from '../errors/app-error';
+import { advice, step } from '../steps/advice';
 
 /** The state of an imported VM. The VM cannot start while `isSourceOff` is false. */
 export const VmImportStateSchema = z.object({
@@ -21,7 +23,7 @@ export const requireSourceIsOff = ({ name, imported }: NamedVm): void => {
   if (imported === undefined || imported.isSourceOff) return;
   throw new AppError('IMPORT_NOT_CONFIRMED', {
     message: `VM ${name} was imported, and cannot start until you confirm that its source is off`,
-    hint: `Shut down the source VM, and disable its automatic start and HA. Then run "quorate vm import --confirm ${name}".`,
+    hint: advice`Shut down the source VM, and disable its automatic start and HA. Then run ${step('confirm-vm-import', name)}.`,
   });
 };
 

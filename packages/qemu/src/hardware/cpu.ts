@@ -1,6 +1,7 @@
 /** Maps a VM's CPU model to QEMU's `-cpu` option, and finds the models that a host supports. */
 
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { CPU_LEVELS, type CpuLevel, getVmSettings, type SomeVmSettings } from '@quorate/core/vms/vm-settings';
 import * as z from 'zod';
@@ -67,7 +68,7 @@ export const requireCpuFeatures = async (qmp: Qmp, vm: SomeVmSettings): Promise<
   if (missing.length > 0)
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `this host lacks these features of the CPU model ${cpuModel}: ${missing.join(', ')}`,
-      hint: 'Choose a lower CPU model with "quorate vm set", or migrate the VM to another host.',
+      hint: advice`Choose a lower CPU model with ${step('edit-vm')}, or migrate the VM to another host.`,
     });
 };
 

@@ -8,6 +8,7 @@
  */
 
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step, type Wording } from '@quorate/core/steps/advice';
 import { formatBytes } from '@quorate/core/text/format';
 import type { SourceFormat } from '@quorate/core/vms/image';
 import { findHeaderProblem, readQcow2Header } from '@quorate/core/vms/image-header';
@@ -32,12 +33,12 @@ const EXTRACT_HINT = 'Extract the disk image from the file, and import the disk 
 const STANDALONE_HINT =
   'Merge the files into one with "qemu-img convert -O qcow2" on a host that has all of them, and import the result.';
 /** Files that users mistake for supported images: the position of the magic bytes, the bytes, a name and a hint. */
-const UNSUPPORTED: readonly (readonly [number, string, string, string])[] = [
-  [257, 'ustar', 'a tar archive', `For an OVA file, run "quorate vm import". Otherwise: ${EXTRACT_HINT}`],
+const UNSUPPORTED: readonly (readonly [number, string, string, Wording])[] = [
+  [257, 'ustar', 'a tar archive', advice`For an OVA file, run ${step('import-vm')}. Otherwise: ${EXTRACT_HINT}`],
   [0, 'PK\x03\x04', 'a ZIP archive', EXTRACT_HINT],
   [0, '7z\xbc\xaf', 'a 7-Zip archive', EXTRACT_HINT],
   [0, 'BZh', 'compressed with bzip2', 'Decompress the file with bunzip2. Quorate decompresses gzip, xz and zstd.'],
-  [0, 'VMA\0', 'a Proxmox VE backup', 'Run "quorate vm import" with the file.'],
+  [0, 'VMA\0', 'a Proxmox VE backup', advice`Run ${step('import-vm')} with the file.`],
   [0, 'QED\0', 'a QED image', 'Convert the file with "qemu-img convert -O qcow2".'],
   [0, '# Disk DescriptorFile', 'a VMDK descriptor, which refers to other files', STANDALONE_HINT],
   [0, 'COWD', 'a VMDK snapshot, which refers to other files', STANDALONE_HINT],
@@ -50,7 +51,7 @@ const hasMagic = (bytes: Buffer, offset: number, magic: string): boolean =>
   bytes.toString('latin1', offset, offset + magic.length) === magic;
 
 /** Builds the error for a rejected image. `reason` continues a sentence that starts with the image's name. */
-export const invalidImageError = (name: string, reason: string, hint?: string): AppError =>
+export const invalidImageError = (name: string, reason: string, hint?: Wording): AppError =>
   new AppError('IMAGE_INVALID', { message: `${name} ${reason}`, ...(hint === undefined ? {} : { hint }) });
 
 const truncatedError = (name: string, detail: string): AppError =>

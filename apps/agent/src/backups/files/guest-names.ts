@@ -2,8 +2,10 @@
  * Converts between a guest's file names and their form in the API. A guest's names are byte strings, in which each
  * character is one byte.
  */
+
 import { isUtf8 } from 'node:buffer';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 
 /** Control characters can affect a terminal, and the controls for text direction can disguise a name. */
 const UNPRINTABLE = /[\\\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
@@ -35,6 +37,6 @@ export const parseGuestPath = (path: string): string[] => {
   if (names.every(isFileName)) return names;
   throw new AppError('INVALID_INPUT', {
     message: 'the path must consist of file names, without "." and ".."',
-    hint: 'Use the names that "quorate backup files list" shows.',
+    hint: advice`Use the names that ${step('list-backup-files')} shows.`,
   });
 };

@@ -1,6 +1,7 @@
 /** Finds the file systems on the disks, partitions, LVM volumes and RAID arrays that the appliance sees. */
 
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { type GuestFileSystem, MAX_GUEST_FILE_SYSTEMS } from '@quorate/core/vm-backups/guest-files';
 import { type Guestfsd, GuestfsError } from '@quorate/qemu/guestfs/daemon-client';
 import { toPrintable } from './guest-names';
@@ -33,7 +34,7 @@ export const toReadError = (error: unknown, subject: string): AppError => {
   if (['ENOENT', 'ENOTDIR'].includes(error.errno))
     return new AppError('NOT_FOUND', {
       message: `${subject} does not exist in this backup`,
-      hint: 'Run "quorate backup files list" to see the files.',
+      hint: advice`Run ${step('list-backup-files')} to see the files.`,
     });
   const reason = toPrintable(error.message.slice(0, 200).replaceAll(/[\t\n ]+/g, ' '));
   return new AppError('FILE_SYSTEM_UNREADABLE', { message: `cannot read ${subject}: ${reason}` });

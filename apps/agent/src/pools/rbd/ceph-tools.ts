@@ -1,7 +1,9 @@
 /** Runs the program `rbd` and the requests of the RADOS client for one pool, and converts failures to clear errors. */
+
 import { constants } from 'node:os';
 import { basename, dirname } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { advice, step, type Wording } from '@quorate/core/steps/advice';
 import type { PoolLocation } from '@quorate/core/vms/vm';
 import { CONNECT_TIMEOUT_SECONDS, NO_RESPONSE, type RadosRequest } from '@quorate/host/rados/client';
 import { type ExecOptions, exec } from '@quorate/kit/exec';
@@ -18,9 +20,8 @@ const MAX_OUTPUT_BYTES = 64 * 2 ** 20;
 const CEPHX_KEY = /[A-Za-z0-9+/]{38,}=*/g;
 const HINTS = {
   install: 'Install the Ceph client on the host, for example with "apt install ceph-common qemu-block-extra".',
-  network:
-    'Check that the host can reach the monitors and the OSDs. Run "quorate storage status" for replicated storage, or "ceph status" for your own Ceph cluster.',
-  key: 'Check the user and its key with "ceph auth get". To change them, use "quorate storage set".',
+  network: advice`Check that the host can reach the monitors and the OSDs. Run ${step('show-storage')} for replicated storage, or "ceph status" for your own Ceph cluster.`,
+  key: advice`Check the user and its key with "ceph auth get". To change them, use ${step('edit-pool')}.`,
   upgrade: "Upgrade the host's Ceph packages, including librbd1 and librados2, to the release of the Ceph cluster.",
   pool: 'Create it with "ceph osd pool create" and "rbd pool init", or with "rbd namespace create".',
   permissions: `Give the user the capabilities mon 'profile rbd' and osd 'profile rbd pool=POOL' with "ceph auth caps".`,
@@ -59,7 +60,7 @@ const toImageNames = (volume: string): string[] => [toRestoringName(volume), vol
  * Creates a `POOL_UNUSABLE` error. Jobs retry while Ceph is unavailable, because Ceph can start later than
  * Quorate after a power failure.
  */
-export const unusableError = (pool: PoolLocation, reason: string, hint: string): AppError =>
+export const unusableError = (pool: PoolLocation, reason: string, hint: Wording): AppError =>
   new AppError('POOL_UNUSABLE', {
     message: `cannot use storage pool ${pool.name}: ${reason}`,
     hint,

@@ -3,10 +3,12 @@
  * is on no command line, and so that VMs can start after a reboot while no replica is reachable. Each file has one
  * long-lived client.
  */
+
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { type CephConnection, cephConnectionRequest } from '@quorate/core/storage/rbd';
 import type { PoolLocation } from '@quorate/core/vms/vm';
 import { CONNECT_TIMEOUT_SECONDS, createRadosClient, type RadosClient } from '@quorate/host/rados/client';
@@ -48,7 +50,7 @@ log_file =
 const noKeyError = (pool: PoolLocation, reason: string | undefined): AppError =>
   new AppError('POOL_UNUSABLE', {
     message: `this host does not have the Ceph key of storage pool ${pool.name}: ${reason}`,
-    hint: `Check that the host is listed in "quorate storage show ${pool.name}" and can reach the control plane.`,
+    hint: advice`Check that the host is listed in ${step('show-pool', pool.name)} and can reach the control plane.`,
   });
 
 /** Creates the store of the configuration files. Its methods throw `POOL_UNUSABLE` if this node has no key. */

@@ -42,7 +42,8 @@ contains the response schemas.
   endpoint states a higher limit. \`GET\` reads its input from the query string. \`POST\`, \`PUT\` and \`PATCH\` read it from the body.
   \`DELETE\` accepts both.
 - **Errors.** Error responses use \`application/problem+json\` (RFC 9457) with the fields \`code\` (see [Error codes](errors.md)),
-  \`detail\`, \`hint\`, \`data\` and \`requestId\`. tRPC returns the same object in \`error.data.problem\`.
+  \`detail\`, \`hint\`, \`data\` and \`requestId\`. tRPC returns the same object in \`error.data.problem\`. If the text
+  quotes commands, \`steps\` lists each \`command\` with its \`action\` and \`target\`.
 - **Request IDs.** Every response has an \`x-request-id\` header, which also appears in the daemon's log. You can supply your own ID in the
   request (8 to 64 letters, digits, ".", "_" or "-").
 - **Event streams.** Streams use server-sent events. Each stream starts with the current state, so a client is up to date after it

@@ -3,6 +3,7 @@
  * interpreting them. A client presents a ticket from `vms.console` or `vms.tunnel`, or credentials, in which case the
  * route calls that procedure itself. The WebSocket closes when the session or API token behind the ticket loses access.
  */
+
 import type { Duplex } from 'node:stream';
 import {
   CONSOLE_ERROR_CLOSE_CODE,
@@ -18,6 +19,7 @@ import {
 } from '@quorate/core/api/vm-console';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { parseFullName } from '@quorate/core/resources/names';
+import { advice, step } from '@quorate/core/steps/advice';
 import { systemClock } from '@quorate/kit/clock';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ServerOptions, WebSocket } from 'ws';
@@ -55,7 +57,7 @@ export const registerConsoleSocket = (app: App, deps: ConsoleDeps): void => {
     if (!deps.upgrades.isUpgrade(request))
       throw new AppError('INVALID_INPUT', {
         message: 'this endpoint requires a WebSocket connection',
-        hint: 'Use "quorate vm console", "quorate vm port-forward" or the dashboard.',
+        hint: advice`Use ${step('open-console')} or "quorate vm port-forward".`,
       });
     app.markAuthenticated(request);
     const { socket } = request.raw;

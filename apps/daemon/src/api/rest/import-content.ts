@@ -1,6 +1,8 @@
 /** The routes that pass the content of an imported VM or image to its node. The replica stores nothing. */
+
 import { IMPORT_CONTENT_PATHS, OptionalImportStatusSchema } from '@quorate/core/api/vm-import';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { UploadRangeSchema } from '@quorate/core/vms/vm-import-calls';
 import type { FastifyInstance } from 'fastify';
 import * as z from 'zod';
@@ -30,7 +32,7 @@ export const addImportContentRoutes = (scope: FastifyInstance, deps: FileRouteDe
         if (status?.jobId !== range.jobId)
           throw new AppError('NOT_FOUND', {
             message: `job ${range.jobId} is not running this import`,
-            hint: 'Run "quorate job list" to see the result of an import that has ended.',
+            hint: advice`Run ${step('list-jobs')} to see the result of an import that has ended.`,
           });
         return async (body) => {
           const position = await services.vms.uploadImport({ node: status.node, range, body }, call.signal);

@@ -14,6 +14,7 @@ import {
   type RotatingMember,
 } from '@quorate/core/cluster/ca-rotation';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { writeClusterCa } from '@quorate/pki/ca-files';
 import { nextCaFiles } from '@quorate/pki/ca-trust';
 import type { ClusterCa } from '@quorate/pki/types';
@@ -100,7 +101,7 @@ export const createCaRotation = (deps: CaRotationDeps) => {
       if ((await findOpen({ signal })) === null) return;
       throw new AppError('CONFLICT', {
         message: 'new hosts cannot join while a CA rotation is in progress',
-        hint: 'Run "quorate task show --wait ca.rotate", and then create a new join token. Existing invitations refer to the old CA.',
+        hint: advice`Run ${step('wait-for-task', 'ca.rotate')}, and then create a new join token. Existing invitations refer to the old CA.`,
       });
     },
   };

@@ -2,12 +2,14 @@
  * Wraps the jobs service for API users. The wrapper rejects jobs that name an unknown replica or a forbidden command,
  * binds jobs to their resources, and explains in each queued job what the job is waiting for.
  */
+
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { describeJobWait } from '@quorate/core/descriptions/job-wait';
 import { AppError } from '@quorate/core/errors/app-error';
 import { EXTERNAL_EFFECT_KINDS } from '@quorate/core/jobs/built-in-kinds';
 import { isBuiltInKind } from '@quorate/core/jobs/job-class';
 import { isStranded } from '@quorate/core/jobs/waits-for';
+import { step } from '@quorate/core/steps/advice';
 import type { ServiceContext } from '../../platform/context';
 import type { ExternalWorkers } from './external-workers/external-workers';
 import type { BatchItem, BatchResult } from './queue/accept-batch';
@@ -92,9 +94,9 @@ export const createJobsApi = (
   const getWaitReason = (job: Job): string | null => {
     if (job.phase !== 'queued') return null;
     if (suspension.status().hold !== null)
-      return 'an administrator to run "quorate cluster take-over", because this cloned or restored cluster is suspended';
+      return `an administrator to run ${step('take-over')}, because this cloned or restored cluster is suspended`;
     if (restoreHold.feed.get() !== null && (EXTERNAL_EFFECT_KINDS.includes(job.kind) || !isBuiltInKind(job.kind)))
-      return 'the end of the hold after a restore (see "quorate cluster restore status")';
+      return `the end of the hold after a restore (see ${step('show-cluster-restore')})`;
     return describeJobWait(
       job,
       observer.feed.get().members,

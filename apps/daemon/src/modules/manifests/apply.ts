@@ -15,6 +15,7 @@ import { listUnaccepted } from '@quorate/core/consequences/confirmation';
 import { toAppError } from '@quorate/core/errors/app-error';
 import type { ErrorCode } from '@quorate/core/errors/codes';
 import { isJobSettled } from '@quorate/core/jobs/phase';
+import { advice, step, stepsOf, type Wording, withSteps } from '@quorate/core/steps/advice';
 import * as z from 'zod';
 import type { ServiceContext } from '../../platform/context';
 import type { ProjectScope } from '../../platform/rpc/project-scope';
@@ -108,14 +109,25 @@ const toStepId = ({ procedure, input }: Step): string => [procedure, input.disk 
 
 const getProgress = (item: PlanItem, submittedSteps: readonly string[], job: Job | undefined): Progress => {
   const { kind, action, document, current, steps } = item;
-  const fail = (code: string, message: string, hint?: string): Progress => ({
+  const fail = (code: string, message: string, hint?: Wording): Progress => ({
     state: 'failed',
     jobId: job?.id,
     message,
-    problem: { document, path: [], code, message: `${toKey(item)}: ${message}`, hint },
+    problem: {
+      document,
+      path: [],
+      code,
+      message: `${toKey(item)}: ${message}`,
+      hint: hint?.toString(),
+      ...stepsOf(hint),
+    },
   });
   if (job !== undefined && isJobSettled(job.phase))
-    return fail(job.error?.code ?? 'CANCELLED', job.error?.message ?? 'the job was canceled', job.error?.hint);
+    return fail(
+      job.error?.code ?? 'CANCELLED',
+      job.error?.message ?? 'the job was canceled',
+      job.error?.hint && withSteps(job.error.hint, job.error.steps),
+    );
 
   const repeated = steps.filter((step) => submittedSteps.includes(toStepId(step)));
   const jobId = job?.id ?? current?.jobId;
@@ -130,7 +142,7 @@ const getProgress = (item: PlanItem, submittedSteps: readonly string[], job: Job
     return fail(
       'CONFLICT',
       'the resource still differs from the manifest after the change',
-      'Another user may have changed the resource. Review the differences with "quorate apply --diff", and apply again.',
+      advice`Another user may have changed the resource. Review the differences with ${step('apply-manifest', null, '--diff')}, and apply again.`,
     );
   return steps.length > 0 ? { state: 'waiting', isReady: true } : { state: 'done' };
 };

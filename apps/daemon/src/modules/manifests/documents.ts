@@ -7,6 +7,7 @@ import type { AppError } from '@quorate/core/errors/app-error';
 import { DOCUMENT_SCHEMAS } from '@quorate/core/manifests/documents';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { parseFullName, toFullName } from '@quorate/core/resources/names';
+import { stepsOf } from '@quorate/core/steps/advice';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import * as z from 'zod';
 import type { Described } from './kind-handler';
@@ -47,6 +48,7 @@ export const toProblem = (error: AppError, document: number | null, path: FieldP
   code: error.code,
   message: error.message,
   hint: error.hint || undefined,
+  ...stepsOf(error),
 });
 
 /**

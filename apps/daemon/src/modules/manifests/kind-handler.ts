@@ -7,6 +7,7 @@ import type { FieldChange, FieldPath } from '@quorate/core/api/manifests';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { DEFAULT_PROJECT, type Labels, type Metadata } from '@quorate/core/resources/metadata';
+import type { Wording } from '@quorate/core/steps/advice';
 import type { ServiceContext } from '../../platform/context';
 import type { ParsingSession } from '../../platform/parsing/service';
 import type { Resource, ResourceRecord } from '../../platform/resources/resource-store';
@@ -132,7 +133,7 @@ export type KindHandler<Kind extends ManifestKind> = {
 };
 
 /** Creates the error with which a handler rejects one field of a document. */
-export const fieldError = (path: FieldPath, message: string, hint = ''): AppError =>
+export const fieldError = (path: FieldPath, message: string, hint: Wording = ''): AppError =>
   new AppError('INVALID_INPUT', { message, hint, data: { fieldPath: path } });
 
 /** Throws `INVALID_INPUT` if a field of the spec has changed that is not in `mutableFields`. */

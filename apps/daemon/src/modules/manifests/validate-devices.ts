@@ -1,7 +1,9 @@
 /** Checks that the change of a device takes no hardware and no grant from a VM. */
+
 import type { ManifestProblem } from '@quorate/core/api/manifests';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isSameHardware } from '@quorate/core/placement/device-assignment';
+import { advice, step } from '@quorate/core/steps/advice';
 import { createVmsStore } from '../resources/definitions/vm';
 import { toProblem } from './documents';
 import type { PlanContext } from './kind-handler';
@@ -31,7 +33,7 @@ export const findDeviceProblems = async (
     if (!reservations.some((reservation) => reservation.name === name && losesAccess(reservation))) continue;
     const error = new AppError('IN_USE', {
       message: `a VM uses a mapping or a grant of device ${name} that the document omits`,
-      hint: `Remove the device from the VM first, in a separate apply. "quorate host device show ${name}" lists its VMs.`,
+      hint: advice`Remove the device from the VM first, in a separate apply. ${step('show-device', name)} lists its VMs.`,
     });
     problems.push(toProblem(error, document, ['spec']));
   }

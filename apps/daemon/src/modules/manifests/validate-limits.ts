@@ -17,6 +17,7 @@ import {
   QUOTA_LABELS,
 } from '@quorate/core/projects/project-limits';
 import { toBytes } from '@quorate/core/resources/size';
+import { stepsOf } from '@quorate/core/steps/advice';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { getDefaultSize } from '@quorate/core/vms/vm-defaults';
 import { getAllDisks } from '@quorate/core/vms/vm-disks';
@@ -147,11 +148,15 @@ export const findLimitProblems = async (
     const spec = findSpec(context, 'Project', name);
     if (spec === undefined) return [];
     const own = changes.filter(({ project }) => project === name);
-    return findProjectViolations({ name, spec, used: getUsage(name) }, own).map(({ index, field, ...problem }) => ({
-      ...problem,
-      document: own[index]?.document ?? null,
-      path: own[index]?.paths?.[field] ?? ['spec'],
-    }));
+    return findProjectViolations({ name, spec, used: getUsage(name) }, own).map(
+      ({ index, field, hint, ...problem }) => ({
+        ...problem,
+        hint: String(hint),
+        ...stepsOf(hint),
+        document: own[index]?.document ?? null,
+        path: own[index]?.paths?.[field] ?? ['spec'],
+      }),
+    );
   });
   return [...problems, ...(await findCountProblems(items, context)), ...findClusterQuotaProblems(changes, context)];
 };

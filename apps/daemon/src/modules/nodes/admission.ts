@@ -9,6 +9,7 @@ import { BACKDATE_MS } from '@quorate/core/cluster/certificate-lifetime';
 import { AppError } from '@quorate/core/errors/app-error';
 import { evaluateArchitecture } from '@quorate/core/join/architecture';
 import type { NodeJoinRequest, NodeJoinResponse } from '@quorate/core/nodes/node-wire';
+import { advice, step } from '@quorate/core/steps/advice';
 import { suspensionUnknownError } from '@quorate/kit/external-gate';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import { createMutex } from '@quorate/kit/mutex';
@@ -211,13 +212,13 @@ const hasUsedToken = (
 const nodeRemovedError = (name: string): AppError =>
   new AppError('CERTIFICATE_REVOKED', {
     message: `host ${name} was removed from the cluster`,
-    hint: 'To add the host again, run "quorate host add --vms-only", then run the printed command on the host.',
+    hint: advice`To add the host again, run ${step('add-host', null, '--vms-only')}, then run the printed command on the host.`,
   });
 
 const nameTakenError = (name: string): AppError =>
   new AppError('CONFLICT', {
     message: `another host in this cluster is already named ${name}`,
-    hint: `Choose a different name. If the other host is permanently gone, run "quorate host replace ${name}" or "quorate host remove ${name}".`,
+    hint: advice`Choose a different name. If the other host is permanently gone, run ${step('replace-host', name)} or ${step('remove-host', name)}.`,
   });
 
 const gateClosedError = ({ gate }: Pick<AdmissionContext, 'gate'>): AppError =>

@@ -3,6 +3,7 @@
 import { networkKind } from '@quorate/core/api/networks';
 import { getDeletedBackupsHint } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Compare } from '@quorate/etcd/api';
 import type { Resources } from '../../platform/resources/resource-store';
 import { keysForKind, keysForResource } from '../../platform/store/keys';
@@ -52,7 +53,7 @@ export const requireEmpty = async (resources: Resources, project: string, signal
   if (contents.length > 0)
     throw new AppError('IN_USE', {
       message: `project ${project} still contains ${contents.map(({ noun, names }) => `${noun} (${formatNames(names)})`).join(', ')}`,
-      hint: `Delete these resources first. Only an empty project can be deleted.${ownBackups.length > 0 ? ` ${backupsHint}` : ''}`,
+      hint: advice`Delete these resources first. Only an empty project can be deleted.${ownBackups.length > 0 ? advice` ${backupsHint}` : ''}`,
     });
   const keys = [...kinds.map(({ kind }) => keysForResource(kind.plural)), keysForKind('compute/vm-backups')];
   const created = keys.map(({ prefix }): Compare => ({ kind: 'none-created-after', prefix, revision }));
@@ -67,6 +68,6 @@ const requireNoGrants = async (resources: Resources, project: string, signal: Ab
   if (granted.length === 0) return allocationGuard.compares;
   throw new AppError('IN_USE', {
     message: `project ${project} still has grants for devices (${formatNames(granted)})`,
-    hint: `Revoke each grant first, for example with "quorate host device set ${granted[0]} --revoke ${project}".`,
+    hint: advice`Revoke each grant first, for example with ${step('edit-device', granted[0], `--revoke ${project}`)}.`,
   });
 };

@@ -81,6 +81,7 @@ export const defineVmJobKind = <S extends z.ZodType, K extends BuiltInKind>(
         throw new AppError(error.code, {
           message: error.message,
           hint: error.hint,
+          steps: error.steps,
           cause: error.cause,
           data: { ...error.data, isFinal: true },
         });

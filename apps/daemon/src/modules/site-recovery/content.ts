@@ -2,8 +2,10 @@
  * Lists the cluster's content and its copies in the object store. Content is what neither a cluster backup nor a VM
  * backup contains: the replicated files, and the images that exist only on nodes.
  */
+
 import type { FileContent } from '@quorate/core/api/files';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { baseImageName } from '@quorate/core/storage/image-calls';
 import type { EncryptedObject } from '@quorate/host/encrypted-object';
 import type { StoredObject } from '@quorate/host/object-read';
@@ -59,7 +61,7 @@ const openBucket = async (deps: SiteDeps, signal: AbortSignal) => {
   if (settings === null)
     throw new AppError('CONFLICT', {
       message: 'site recovery requires an object store, but none is configured',
-      hint: 'Configure an object store with "quorate cluster backup policy set --s3-endpoint URL --s3-bucket NAME".',
+      hint: advice`Configure an object store with ${step('edit-cluster-backup-policy', null, '--s3-endpoint URL --s3-bucket NAME')}.`,
     });
   const clusterKey = deps.clusterKey();
   if (clusterKey === null)

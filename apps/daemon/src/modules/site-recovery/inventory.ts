@@ -1,6 +1,8 @@
 /** Compares the VM records with the VMs that the nodes have and with the backups in the object store. */
+
 import type { SiteItem, SiteStatus } from '@quorate/core/api/site';
 import { pastOrZero } from '@quorate/core/cluster-backups/snapshots/order';
+import { step } from '@quorate/core/steps/advice';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
@@ -103,7 +105,7 @@ const describeSkippedBackup = ({ name, state }: SiteVm, { name: id, project }: B
   const remedy =
     state === 'available'
       ? 'Back up the VM again.'
-      : `To restore it as a copy in that project, run "quorate restore ${id} --name NAME --project ${project}".`;
+      : `To restore it as a copy in that project, run ${step('restore-vm', id, `--name NAME --project ${project}`)}.`;
   return `VM ${name} was moved between projects. A site restore does not use its backup ${id}, which belongs to project ${project}. ${remedy}`;
 };
 

@@ -7,6 +7,7 @@ import type { EnqueueJob } from '@quorate/core/api/jobs';
 import type { SiteRestoreOptions, SiteRestoreResult } from '@quorate/core/api/site';
 import { VmBackupScanResultSchema } from '@quorate/core/api/vm-backups';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { pluralize } from '@quorate/core/text/format';
 import type { CommittingRun, JobRun } from '../jobs/job-kind';
 import { toJobMutation } from '../resources/api/writer';
@@ -39,7 +40,7 @@ export const requireLostNodes = (
       responding.length > 0
         ? `these hosts were declared lost, but they respond: ${formatNames(responding)}`
         : `these hosts do not respond, but they were not declared lost: ${formatNames(undeclared)}`,
-    hint: 'Check the hosts with "quorate node list", and run "quorate cluster site restore" again.',
+    hint: advice`Check the hosts with ${step('list-nodes')}, and run ${step('restore-site')} again.`,
     // A node needs a moment to reconnect to a replica that has restarted.
     data: { isFinal: responding.length > 0 },
   });
@@ -112,7 +113,7 @@ const waitForHeartbeatsToExpire = async ({ clock, config, nodes }: SiteDeps, { o
     if (clock.monotonic() > deadlineMs)
       throw new AppError('CONFLICT', {
         message: `host ${alive.name} was declared lost, but it still sends heartbeats`,
-        hint: 'Power off the host or repair its network, and run "quorate cluster site restore" again.',
+        hint: advice`Power off the host or repair its network, and run ${step('restore-site')} again.`,
       });
     run.progress({ percent: null, message: `waiting for the heartbeat of host ${alive.name} to expire` });
     await clock.sleep(500, run.signal);
@@ -197,7 +198,7 @@ const createReport = (run: JobRun) => {
       const counts = `${pluralize(files, 'file')}, ${pluralize(images, 'image')} and ${pluralize(vms, 'VM')}`;
       throw new AppError('SITE_RESTORE_INCOMPLETE', {
         message: `restored ${counts}, but failed to restore ${formatNames(failures)}`,
-        hint: `Read all errors and warnings with "quorate job logs ${run.id}". Fix the causes, and run "quorate cluster site restore" again.`,
+        hint: advice`Read all errors and warnings with ${step('show-job-logs', run.id)}. Fix the causes, and run ${step('restore-site')} again.`,
       });
     },
   };

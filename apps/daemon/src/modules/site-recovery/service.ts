@@ -4,6 +4,7 @@ import type { EnqueueJob } from '@quorate/core/api/jobs';
 import { poolKind } from '@quorate/core/api/pools';
 import { type RestoreSiteInput, SITE_RESTORE_CONFIRMATION, SiteRestoreOptionsSchema } from '@quorate/core/api/site';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import * as z from 'zod';
 import { onHoldError } from '../../platform/restore-hold';
 import type { MutationContext } from '../../platform/store/txn';
@@ -77,10 +78,12 @@ const validateRestore = async (deps: SiteDeps, input: RestoreSiteInput, signal: 
   if (deps.generation === 1)
     throw new AppError('CONFLICT', {
       message: 'a site restore requires a cluster that was restored from a cluster backup',
-      hint: 'If all control plane hosts are lost, run "quorated restore --from-bucket" on a new host first. To restore one VM, run "quorate restore".',
+      hint: advice`If all control plane hosts are lost, run "quorated restore --from-bucket" on a new host first. To restore one VM, run ${step('restore-vm')}.`,
     });
   if ((await deps.restoreHold.read(signal))?.state === 'pending')
-    throw onHoldError('the site cannot be restored until an administrator runs "quorate cluster restore accept"');
+    throw onHoldError(
+      advice`the site cannot be restored until an administrator runs ${step('accept-cluster-restore')}`,
+    );
   if (input.confirm !== SITE_RESTORE_CONFIRMATION)
     throw new AppError('CONFIRMATION_REQUIRED', {
       message: 'a site restore replaces the VMs of the lost hosts with their backups, and requires confirmation',

@@ -9,6 +9,7 @@ import type { VmSummary } from '@quorate/core/api/vm-summary';
 import type { EventType, QuorateEvent } from '@quorate/core/events/event';
 import type { JobCaller } from '@quorate/core/jobs/job-access';
 import { isJobSettled } from '@quorate/core/jobs/phase';
+import { stepsOf } from '@quorate/core/steps/advice';
 import { describeEndedJob, describeFailedJob, describeRunningJob } from '@quorate/core/tasks/job-titles';
 import { getTaskSubject } from '@quorate/core/tasks/task-jobs';
 
@@ -37,7 +38,13 @@ const describeActiveJob = ({ phase, isUndoing, error, waitsFor, progress }: Job)
 export const describeJob = (job: Job, mayCancel: boolean): Task => {
   const { id, kind, error } = job;
   const state = JOB_STATES[job.phase] ?? 'running';
-  const failure = error && { code: error.code, message: error.message, hint: error.hint ?? null, log: '' };
+  const failure = error && {
+    code: error.code,
+    message: error.message,
+    hint: error.hint ?? null,
+    ...stepsOf(error),
+    log: '',
+  };
   return {
     ...TASK_DEFAULTS,
     id,

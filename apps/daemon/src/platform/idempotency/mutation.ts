@@ -8,6 +8,8 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import type { AuditEntry } from '@quorate/core/audit/entry';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type ErrorCode, getErrorDefinition, isErrorCode } from '@quorate/core/errors/codes';
+import { stepsOf } from '@quorate/core/steps/advice';
+import { StepsSchema } from '@quorate/core/steps/step-schema';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
@@ -253,6 +255,7 @@ export const StoredOutcomeSchema = z.union([
         code: z.string(),
         message: z.string(),
         hint: z.string(),
+        steps: StepsSchema,
         data: z.record(z.string(), z.unknown()),
       }),
     })
@@ -263,7 +266,7 @@ export const StoredOutcomeSchema = z.union([
 export const serializeOutcome = (outcome: Outcome): string => {
   if (outcome.ok) return JSON.stringify({ kind: 'response', data: outcome.data });
   const { code, message, hint, data } = outcome.error;
-  return JSON.stringify({ kind: 'rejection', problem: { code, message, hint, data } });
+  return JSON.stringify({ kind: 'rejection', problem: { code, message, hint, ...stepsOf(outcome.error), data } });
 };
 
 /**

@@ -10,6 +10,7 @@
 import { createHmac } from 'node:crypto';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { isEtcdFailure } from '@quorate/etcd/errors';
 import { randomHex } from '@quorate/kit/ids';
 import { memoizeByObject } from '@quorate/kit/memoize';
@@ -155,7 +156,7 @@ const isRunningOrFinished = async ({ store }: IdempotencyDeps, { id, mutation }:
 const withUnknownOutcome = (error: AppError): AppError =>
   new AppError(error.code, {
     message: 'the change may have been applied, but the host could not confirm it',
-    hint: 'Send the request again with the same Idempotency-Key to get the result. "quorate cluster status" shows the state of the cluster.',
+    hint: advice`Send the request again with the same Idempotency-Key to get the result. ${step('show-control-plane')} shows the state of the cluster.`,
     cause: error,
     data: { ...error.data, outcome: 'unknown' },
   });

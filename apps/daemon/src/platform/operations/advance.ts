@@ -3,6 +3,7 @@
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import type { NewEvent } from '@quorate/core/events/event';
+import { stepsOf } from '@quorate/core/steps/advice';
 import { formatDuration } from '@quorate/core/text/duration';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
@@ -107,7 +108,7 @@ const isTemporary = ({ code, data }: AppError): boolean =>
 const toOutcome = (definition: OperationDefinition, error: AppError): Outcome<OperationData> => {
   const { code, message, hint } = error;
   const isFinal = definition.isFinalError?.(error) ?? !isTemporary(error);
-  return isFinal ? { kind: 'fail', code, message, hint } : { kind: 'wait', detail: message };
+  return isFinal ? { kind: 'fail', code, message, hint, ...stepsOf(error) } : { kind: 'wait', detail: message };
 };
 
 const withTimeLimit = (

@@ -4,6 +4,7 @@ import { scopeAllows } from '@quorate/core/access/role';
 import { isTaskOpen, type ResumeOperationInput, type StartOperationInput, type Task } from '@quorate/core/api/tasks';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type JobCaller, requirePermission } from '@quorate/core/jobs/job-access';
+import { advice, step } from '@quorate/core/steps/advice';
 import { type Contender, excludes } from '@quorate/core/tasks/exclusion';
 import type { ReadOptions } from '../store/records';
 import { RETRY, retryOnConflict } from '../store/retry-on-conflict';
@@ -115,7 +116,10 @@ const requireOperation = async ({ definitions, store }: Deps, id: string, signal
   const record = (await store.list(signal)).find((candidate) => candidate.id === id);
   const definition = record && definitions.get(record.kind);
   if (record !== undefined && definition !== undefined) return { record, definition };
-  throw new AppError('NOT_FOUND', { message: `operation ${id} does not exist`, hint: 'Run "quorate task list".' });
+  throw new AppError('NOT_FOUND', {
+    message: `operation ${id} does not exist`,
+    hint: advice`Run ${step('list-tasks')}.`,
+  });
 };
 
 const applyUpdate = (before: OperationRecord, update: Update<OperationData>, nowMs: number): Edit => {
@@ -230,6 +234,6 @@ const createStateError = ({ steps }: OperationDefinition, record: OperationRecor
     : `because it has ended (${record.state})`;
   return new AppError('CONFLICT', {
     message: `the ${record.title} cannot be ${action} ${reason}`,
-    hint: `Run "quorate task show ${record.id}" to see its state.`,
+    hint: advice`Run ${step('show-task', record.id)} to see its state.`,
   });
 };

@@ -2,6 +2,7 @@
 
 import { isTaskOpen, type TaskSubject } from '@quorate/core/api/tasks';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { type Contender, excludes } from '@quorate/core/tasks/exclusion';
 import { formatTime } from '@quorate/core/text/format';
 import type { Compare, Op } from '@quorate/etcd/api';
@@ -41,7 +42,7 @@ export type StartRequest = {
 export const createObstacleError = ({ id, kind, group, title, startedBy, startedAtMs }: Obstacle): AppError =>
   new AppError('OPERATION_IN_PROGRESS', {
     message: `${startedBy} started the ${title} at ${formatTime(startedAtMs)}, and it has not ended`,
-    hint: `Wait for it with "quorate task show --wait ${id}", or cancel it with "quorate task cancel ${id}".`,
+    hint: advice`Wait for it with ${step('wait-for-task', id)}, or cancel it with ${step('cancel-task', id)}.`,
     data: { id, kind, group },
   });
 

@@ -1,6 +1,7 @@
 /** The pure state changes of an operation's record. */
 
 import type { TaskState } from '@quorate/core/api/tasks';
+import { stepsOf } from '@quorate/core/steps/advice';
 import {
   listUsualSteps,
   type OperationData,
@@ -80,7 +81,7 @@ export const applyOutcome = (
       return endOperation(record, nowMs, outcome.state);
     case 'fail': {
       const { code = 'OPERATION_FAILED', hint = null, log = '' } = outcome;
-      const failure = { code, message: outcome.message.slice(0, MAX_TEXT_LENGTH), hint, log };
+      const failure = { code, message: outcome.message.slice(0, MAX_TEXT_LENGTH), hint, ...stepsOf(outcome), log };
       if (definition.onFailure === 'stop') return { ...record, state: 'stopped', detail: null, failure };
       if (record.step !== definition.undo?.step) return enterUndo({ ...record, failure }, moment);
       return endOperation({ ...record, failure: record.failure ?? failure }, nowMs);

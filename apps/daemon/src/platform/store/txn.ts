@@ -128,8 +128,10 @@ export const commitUnwitnessed = async (
   return { ok: false, reads: result.gets, isOutcomeUnknown, revision: result.revision };
 };
 
-const withOutcome = ({ code, message, hint, cause, data }: AppError, outcome: 'not-applied' | 'unknown'): AppError =>
-  new AppError(code, { message, hint, cause, data: { ...data, outcome } });
+const withOutcome = (
+  { code, message, hint, steps, cause, data }: AppError,
+  outcome: 'not-applied' | 'unknown',
+): AppError => new AppError(code, { message, hint, steps, cause, data: { ...data, outcome } });
 
 /**
  * The result of `commitOrDefer`:

@@ -1,8 +1,10 @@
 /** Checks the conditions of a request that creates or replaces a record. See `@quorate/core/api/write-conditions`. */
+
 import { createHash } from 'node:crypto';
 import type { WriteConditions } from '@quorate/core/api/write-conditions';
 import { canonicalJson } from '@quorate/core/audit/canonical-json';
 import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
+import type { Wording } from '@quorate/core/steps/advice';
 
 type Target = {
   /** The record as the subject of a sentence, such as "schedule nightly". */
@@ -10,7 +12,7 @@ type Target = {
   /** The record that the write compares its revision with, or null if there is none. */
   readonly current: { readonly etag?: string | undefined } | null;
   /** What to do if the record exists. Omit it for a record whose name the user chooses. */
-  readonly hint?: string;
+  readonly hint?: Wording;
 };
 
 /**

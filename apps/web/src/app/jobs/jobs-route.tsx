@@ -6,6 +6,7 @@ import { QueuesPanel } from '../../features/jobs/queues-panel';
 import { SchedulesPanel } from '../../features/schedules/schedules-panel';
 import { WorkersPanel } from '../../features/workers/workers-panel';
 import { navigate } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { useProject } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { AppFrame } from '../app-frame';
@@ -23,7 +24,7 @@ export const JobsRoute = () => {
           variant="primary"
           icon={Plus}
           disabledReason={page.disabledReasonFor('operator')}
-          onClick={() => navigate('/jobs?new=1')}
+          onClick={() => navigate(pageLink('/jobs', { new: true }))}
         >
           Create job
         </Button>

@@ -1,5 +1,6 @@
 import { LogOut, Monitor, Moon, Sun, UserCog } from 'lucide-react';
 import { PageLink } from '../../components/page-link';
+import { pageLink } from '../../lib/page-link';
 import { usePreference } from '../../lib/preference';
 import { useCurrentUser, useSession } from '../../lib/session/session-context';
 import { type Theme, themePreference, useTheme } from '../../lib/theme';
@@ -42,7 +43,7 @@ export const AccountMenuContent = ({ onNavigate }: { readonly onNavigate: () => 
       </div>
       <div className="flex flex-col gap-2 border-t border-line p-4">
         <PageLink
-          href="/account"
+          href={pageLink('/account')}
           onClick={onNavigate}
           className="flex items-center gap-2 font-medium text-accent underline-offset-4 hover:underline"
         >

@@ -2,13 +2,13 @@ import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Member } from '@quorate/core/cluster/member';
 import { queryOptions, useQuery } from '@tanstack/react-query';
 import { BookOpen, Clock, Keyboard, LogOut, Moon, Server, Settings, Sun } from 'lucide-react';
-import { hostPagePath } from '../../components/host-link';
 import { memberLabel } from '../../components/member-label';
 import { listMemberActions, MEMBER_ACTION_DISPLAY } from '../../features/control-plane/member-action';
 import { settingsQuery } from '../../features/settings/settings-query';
 import { useServingUrl, useTRPC } from '../../lib/api-context';
 import { followLink } from '../../lib/leave-guard';
 import { toHref } from '../../lib/navigate';
+import { pageLink } from '../../lib/page-link';
 import { useRoles } from '../../lib/project-context';
 import { useSession } from '../../lib/session/session-context';
 import { themePreference } from '../../lib/theme';
@@ -53,7 +53,7 @@ export const Palette = ({ members, text, onText, onHelp, onClose }: PaletteProps
       label: memberLabel(member),
       keywords: `${member.role} ${member.id}`,
       icon: Server,
-      run: () => followLink(`/control-plane?id=${member.id}`),
+      run: () => followLink(pageLink('/control-plane', { id: member.id })),
     })),
     { id: 'light', group: 'Actions', label: 'Light theme', icon: Sun, run: () => themePreference.write('light') },
     { id: 'dark', group: 'Actions', label: 'Dark theme', icon: Moon, run: () => themePreference.write('dark') },
@@ -95,7 +95,7 @@ export const Palette = ({ members, text, onText, onHelp, onClose }: PaletteProps
       label: key,
       icon: Settings,
       isSearchOnly: true,
-      run: () => followLink(`${hostPagePath(settings.data?.replica ?? '', 'configuration')}&search=${key}`),
+      run: () => followLink(pageLink('/hosts', { name: settings.data?.replica, tab: 'configuration', search: key })),
     })),
   ];
   return (
@@ -119,7 +119,7 @@ const memberActions = (members: readonly Member[]): readonly PaletteCommand[] =>
         label: `${MEMBER_ACTION_DISPLAY[action].verb} ${memberLabel(member)}…`,
         icon: MEMBER_ACTION_DISPLAY[action].icon,
         isSearchOnly: true,
-        run: () => followLink(`/control-plane?do=${action}&of=${member.id}`),
+        run: () => followLink(pageLink('/control-plane', { do: action, of: member.id })),
       })),
   );
 

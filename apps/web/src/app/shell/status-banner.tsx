@@ -11,6 +11,7 @@ import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import type { ApiFailure } from '../../lib/api-failure';
 import { formatList, formatPlural } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 
 /** Explains what to expect while a cluster restore restarts all replicas. */
 export const RestoreBanner = () => (
@@ -18,7 +19,7 @@ export const RestoreBanner = () => (
     <p>
       Quorate is restarting with the restored data. The cluster is read-only for a few seconds, and you may need to sign
       in again. The dashboard reconnects automatically.{' '}
-      <PageLink href="/backups" className="font-medium text-accent underline underline-offset-4">
+      <PageLink href={pageLink('/backups')} className="font-medium text-accent underline underline-offset-4">
         View progress
       </PageLink>
     </p>
@@ -43,7 +44,7 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
     return (
       <StatusMessage topic="outage" tone="critical" role="alert" title={healthCheck.title}>
         <p>
-          <TextWithTimes text={`${healthCheck.impact} ${healthCheck.remedy}`} />
+          <TextWithTimes text={`${healthCheck.impact} ${healthCheck.remedy}`} steps={healthCheck.steps} />
         </p>
       </StatusMessage>
     );
@@ -58,7 +59,7 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
         {down.length > 0 &&
           `Start or reconnect ${formatList(down, down.length > needed - reachable ? 'or' : 'and')} to restore quorum.`}{' '}
         If the failed hosts cannot be restarted,{' '}
-        <PageLink href="/recovery" className="font-medium text-accent underline underline-offset-4">
+        <PageLink href={pageLink('/recovery')} className="font-medium text-accent underline underline-offset-4">
           recover the cluster
         </PageLink>
         .

@@ -30,6 +30,7 @@ import { loadBalancerPath, networkPath, securityGroupPath } from '../../componen
 import { type ApiClient, type Trpc, useApi, useTRPC } from '../../lib/api-context';
 import { capitalize, formatList } from '../../lib/format';
 import { followLink } from '../../lib/leave-guard';
+import { pageLink } from '../../lib/page-link';
 import { useProject, useRoles } from '../../lib/project-context';
 import { derivedQueryKey } from '../../lib/query-options';
 import type { PaletteCommand } from './command-palette';
@@ -51,8 +52,8 @@ type ResourceType = {
   readonly rule?: AccessRule;
   /** The search covers only the selected project, and a project role is enough for it. */
   readonly isInProject?: boolean;
-  /** The URL of the resource's list page, to which `search=…` is appended. */
-  readonly list: string;
+  /** Returns the link to the resource's list page with all results of a search. */
+  readonly toList: (search: string) => string;
   /** The procedure that `find` calls. Search results are cached under its key. */
   readonly procedure: (trpc: Trpc) => { readonly pathKey: () => QueryKey };
   readonly find: (
@@ -62,9 +63,7 @@ type ResourceType = {
   ) => Promise<SearchResult>;
 };
 
-const encode = encodeURIComponent;
-
-type KindPage = Pick<ResourceType, 'icon' | 'list'> & { readonly toPath: (fullName: string) => string };
+type KindPage = Pick<ResourceType, 'icon' | 'toList'> & { readonly toPath: (fullName: string) => string };
 
 /** Searches one of the `RESOURCE_KINDS`. The palette lists only the kinds for which it has a link. */
 const searchKind = (router: ResourceRouterName, { toPath, ...page }: KindPage): ResourceType => ({
@@ -78,7 +77,11 @@ const searchKind = (router: ResourceRouterName, { toPath, ...page }: KindPage): 
   },
 });
 
-const VM_SEARCH = searchKind('vms', { icon: Monitor, list: '/vms?', toPath: vmPagePath });
+const VM_SEARCH = searchKind('vms', {
+  icon: Monitor,
+  toList: (search) => pageLink('/vms', { search }),
+  toPath: vmPagePath,
+});
 
 /** For a text such as "wiki console", finds the VMs by the other words, and lists the matching actions of each. */
 const findVms: ResourceType['find'] = async (api, input, options) => {
@@ -97,89 +100,105 @@ const RESOURCE_TYPES: readonly ResourceType[] = [
     group: 'Users',
     icon: UserRound,
     rule: 'admin',
-    list: '/access?',
+    toList: (search) => pageLink('/access', { search }),
     procedure: (trpc) => trpc.access.users.list,
     find: (api, ...args) =>
       api.access.users.list.query(...args).then((page) => ({
         ...page,
-        resources: page.users.map(({ userName, id }) => [userName, `/access?user=${encode(id)}`]),
+        resources: page.users.map(({ userName, id }) => [userName, pageLink('/access', { user: id })]),
       })),
   },
   {
     group: 'Cluster backups',
     icon: Archive,
-    list: '/backups?',
+    toList: (search) => pageLink('/backups', { search }),
     procedure: (trpc) => trpc.backups.list,
     find: (api, ...args) =>
       api.backups.list.query(...args).then((page) => ({
         ...page,
-        resources: page.snapshots.map(({ name }) => [name, `/backups?name=${encode(name)}`]),
+        resources: page.snapshots.map(({ name }) => [name, pageLink('/backups', { name })]),
       })),
   },
   {
     group: 'Keys',
     icon: Braces,
-    list: '/keys?',
+    toList: (search) => pageLink('/keys', { search }),
     procedure: (trpc) => trpc.kv.list,
     find: (api, ...args) =>
-      api.kv.list
-        .query(...args)
-        .then((page) => ({ ...page, resources: page.entries.map(({ key }) => [key, `/keys?prefix=${encode(key)}`]) })),
+      api.kv.list.query(...args).then((page) => ({
+        ...page,
+        resources: page.entries.map(({ key }) => [key, pageLink('/keys', { prefix: key })]),
+      })),
   },
   {
     group: 'Files',
     icon: File,
-    list: '/files?',
+    toList: (search) => pageLink('/files', { search }),
     procedure: (trpc) => trpc.files.list,
     find: async (api, { search }, options) => {
       const { files } = await api.files.list.query(undefined, options);
       const found = files.filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
-      return { nextCursor: null, resources: found.map(({ name }) => [name, `/files?search=${encode(name)}`]) };
+      return { nextCursor: null, resources: found.map(({ name }) => [name, pageLink('/files', { search: name })]) };
     },
   },
   {
     group: 'Schedules',
     icon: CalendarClock,
-    list: '/jobs?tab=schedules&',
+    toList: (search) => pageLink('/jobs', { tab: 'schedules', search }),
     procedure: (trpc) => trpc.schedules.list,
     find: (api, ...args) =>
       api.schedules.list.query(...args).then((page) => ({
         ...page,
-        resources: page.schedules.map(({ name }) => [name, `/jobs?tab=schedules&search=${encode(name)}`]),
+        resources: page.schedules.map(({ name }) => [name, pageLink('/jobs', { tab: 'schedules', search: name })]),
       })),
   },
   {
     group: 'API tokens',
     icon: KeyRound,
-    list: '/access?tab=tokens&',
+    toList: (search) => pageLink('/access', { tab: 'tokens', search }),
     procedure: (trpc) => trpc.access.tokens.list,
     find: (api, ...args) =>
       api.access.tokens.list.query(...args).then((page) => ({
         ...page,
-        resources: page.tokens.map(({ name, id }) => [name, `/access?tab=tokens&search=${id}`]),
+        resources: page.tokens.map(({ name, id }) => [name, pageLink('/access', { tab: 'tokens', search: id })]),
       })),
   },
   {
     group: 'Join tokens',
     icon: PlugZap,
-    list: '/control-plane?',
+    toList: (search) => pageLink('/control-plane', { search }),
     procedure: (trpc) => trpc.joinTokens.list,
     find: (api, ...args) =>
       api.joinTokens.list.query(...args).then((page) => ({
         ...page,
-        resources: page.tokens.map(({ name, id }) => [name ?? id, `/control-plane?search=${id}`]),
+        resources: page.tokens.map(({ name, id }) => [name ?? id, pageLink('/control-plane', { search: id })]),
       })),
   },
-  searchKind('pools', { icon: HardDrive, list: '/storage?', toPath: (name) => `/storage?name=${encode(name)}` }),
-  { ...searchKind('nodes', { icon: Server, list: '/hosts?', toPath: hostPagePath }), group: 'Hosts' },
-  searchKind('securityGroups', { icon: Shield, list: '/networks?tab=security-groups&', toPath: securityGroupPath }),
-  searchKind('loadBalancers', { icon: Split, list: '/networks?tab=load-balancers&', toPath: loadBalancerPath }),
-  searchKind('networks', { icon: Network, list: '/networks?', toPath: networkPath }),
+  searchKind('pools', {
+    icon: HardDrive,
+    toList: (search) => pageLink('/storage', { search }),
+    toPath: (name) => pageLink('/storage', { name }),
+  }),
+  {
+    ...searchKind('nodes', { icon: Server, toList: (search) => pageLink('/hosts', { search }), toPath: hostPagePath }),
+    group: 'Hosts',
+  },
+  searchKind('securityGroups', {
+    icon: Shield,
+    toList: (search) => pageLink('/networks', { tab: 'security-groups', search }),
+    toPath: securityGroupPath,
+  }),
+  searchKind('loadBalancers', {
+    icon: Split,
+    toList: (search) => pageLink('/networks', { tab: 'load-balancers', search }),
+    toPath: loadBalancerPath,
+  }),
+  searchKind('networks', { icon: Network, toList: (search) => pageLink('/networks', { search }), toPath: networkPath }),
   {
     group: 'Jobs',
     isInProject: true,
     icon: ListTodo,
-    list: '/jobs?',
+    toList: (search) => pageLink('/jobs', { search }),
     procedure: (trpc) => trpc.jobs.list,
     find: async (api, { search }, options) => {
       // Look up a job ID directly, so that the job is found regardless of its age.
@@ -190,7 +209,10 @@ const RESOURCE_TYPES: readonly ResourceType[] = [
         : await api.jobs.list.query({ search, limit: 100 }, options);
       return {
         nextCursor,
-        resources: jobs.map(({ kind, payload, id }) => [`${kind} ${describePayload(kind, payload)}`, `/jobs?id=${id}`]),
+        resources: jobs.map(({ kind, payload, id }) => [
+          `${kind} ${describePayload(kind, payload)}`,
+          pageLink('/jobs', { id }),
+        ]),
       };
     },
   },
@@ -230,20 +252,22 @@ export const useResourceSearch = (
   if (search !== typed) return { resources: [], note: 'Searching…' };
   // Show results only up to the first pending type, so that their order is stable.
   const pending = results.findIndex(({ isPending }) => isPending);
-  const resources = types.slice(0, pending === -1 ? undefined : pending).flatMap(({ group, icon, list }, typeIndex) => {
-    const { resources: all = [], nextCursor = null } = results[typeIndex]?.data ?? {};
-    const more =
-      nextCursor !== null || all.length > MAX_RESULTS_PER_TYPE
-        ? [[`Show all results for “${search}”`, `${list}search=${encode(search)}`] as const]
-        : [];
-    return [...all.slice(0, MAX_RESULTS_PER_TYPE), ...more].map(([label, address], index) => ({
-      id: `${group} ${index}`,
-      group,
-      icon,
-      label,
-      run: () => followLink(address),
-    }));
-  });
+  const resources = types
+    .slice(0, pending === -1 ? undefined : pending)
+    .flatMap(({ group, icon, toList }, typeIndex) => {
+      const { resources: all = [], nextCursor = null } = results[typeIndex]?.data ?? {};
+      const more =
+        nextCursor !== null || all.length > MAX_RESULTS_PER_TYPE
+          ? [[`Show all results for “${search}”`, toList(search)] as const]
+          : [];
+      return [...all.slice(0, MAX_RESULTS_PER_TYPE), ...more].map(([label, address], index) => ({
+        id: `${group} ${index}`,
+        group,
+        icon,
+        label,
+        run: () => followLink(address),
+      }));
+    });
   const failed = types.filter((_, typeIndex) => results[typeIndex]?.isError).map(({ group }) => group);
   if (pending !== -1) return { resources, note: 'Searching…' };
   return { resources, note: failed.length > 0 ? `Search is currently unavailable for: ${formatList(failed)}.` : null };

@@ -8,6 +8,7 @@ import { TASK_TONES, TaskCard } from '../../components/tasks/task-details';
 import { useTaskList } from '../../components/tasks/task-queries';
 import { TimeText } from '../../components/time-text';
 import { capitalize, capitalizeSentence, formatSpan } from '../../lib/format';
+import { pageLink } from '../../lib/page-link';
 import { useQueryParams } from '../../lib/use-query-params';
 import { DataTable } from '../../ui/data-table';
 import { Drawer } from '../../ui/drawer';
@@ -39,7 +40,7 @@ const TasksPanel = () => {
         <Drawer open title="Task" onClose={() => updateQuery({ id: null })}>
           <TaskCard task={openTask} />
           {openTask.type === 'job' && (
-            <PageLink href={`/jobs?id=${openTask.id}`} className={LINK_CLASSES}>
+            <PageLink href={pageLink('/jobs', { id: openTask.id })} className={LINK_CLASSES}>
               View job
             </PageLink>
           )}

@@ -131,7 +131,7 @@ export const TaskCard = ({ task }: { readonly task: Task }) => {
       {progress !== '' && (
         <p role={failure === null ? 'status' : 'alert'} className={failure === null ? '' : 'text-critical'}>
           {subject !== null && !title.includes(subject.name) && `${subject.name}: `}
-          <TextWithTimes text={`${capitalizeSentence(progress)} ${failure?.hint ?? ''}`} />
+          <TextWithTimes text={`${capitalizeSentence(progress)} ${failure?.hint ?? ''}`} steps={failure?.steps} />
         </p>
       )}
       <TaskSteps task={state === 'succeeded' ? { ...task, steps: [] } : task} />

@@ -82,7 +82,7 @@ export const CertificatesPage = () => {
             <p>{healthCheck.impact}</p>
             <p className="text-soft">{healthCheck.evidence}</p>
             <p>
-              <TextWithTimes text={healthCheck.remedy} />
+              <TextWithTimes text={healthCheck.remedy} steps={healthCheck.steps} />
             </p>
           </Notice>
         ))}

@@ -8,7 +8,6 @@ import { TextWithTimes } from '../../components/text-with-times';
 import { TimeText } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { useIsMember } from '../../lib/project-context';
-import { replaceCommands } from '../../lib/replace-commands';
 import { Button } from '../../ui/button';
 import { DrawerSection } from '../../ui/drawer';
 import { Notice } from '../../ui/notice';
@@ -71,7 +70,9 @@ export const JobDetails = ({ job, isQueuePaused, disabledReason, onMessage, onDe
       )}
       {job.error?.hint && job.phase !== 'succeeded' && (
         <DrawerSection title="Suggested fix">
-          <p className="wrap-anywhere whitespace-pre-wrap">{replaceCommands(job.error.hint)}</p>
+          <p className="wrap-anywhere whitespace-pre-wrap">
+            <TextWithTimes text={job.error.hint} steps={job.error.steps} />
+          </p>
         </DrawerSection>
       )}
       <DrawerSection title="Attempts">

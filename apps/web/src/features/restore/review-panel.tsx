@@ -54,7 +54,7 @@ export const ReviewPanel = ({ review }: ReviewProps) => {
               On hold
             </StatusLabel>
           )}
-          <span>{review.isOnHold ? HOLD_EFFECTS : describeReviewState(review)}</span>
+          <span>{review.isOnHold ? HOLD_EFFECTS : String(describeReviewState(review))}</span>
         </p>
         {review.awaitedNodes.length > 0 && <AwaitedNodes names={review.awaitedNodes} />}
         {isPending ? (

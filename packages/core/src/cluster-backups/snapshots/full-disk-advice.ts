@@ -1,4 +1,5 @@
 /** Says which steps free enough space when a cluster backup does not fit on its disk. */
+import { step } from '../../steps/advice';
 import { formatBytes } from '../../text/format';
 import type { Retention } from './retention';
 
@@ -66,7 +67,7 @@ const formatSettingSteps = (values: Readonly<Record<string, string | number>>, s
     .filter(([key]) => setIn[key] !== undefined)
     .map(([key, value]) => `workers.backup.${key} to ${value} in ${setIn[key]}`);
   const steps = [
-    ...(flags.length === 0 ? [] : [`run "quorate cluster backup policy set ${flags.join(' ')}"`]),
+    ...(flags.length === 0 ? [] : [`run ${step('edit-cluster-backup-policy', null, flags.join(' '))}`]),
     ...(edits.length === 0 ? [] : [`set ${edits.join(' and ')} and restart quorated`]),
   ];
   return steps.join(', then ');

@@ -1,4 +1,5 @@
 /** Describes the changes of a restore for people. The dashboard imports this file, so it must not load zod. */
+import { advice, step, type Wording } from '../../steps/advice';
 import { pluralize } from '../../text/format';
 import type { ChangeSummary, RestoreChange, RestoreReview } from './review';
 
@@ -82,17 +83,17 @@ export const listReviewWarnings = ({ newerState, hasAdministrator }: ChangeSumma
 ];
 
 /** Says what the hold is waiting for and what to do, or how it has ended. */
-export const describeReviewState = ({ state, acceptedBy, isOnHold, awaitedNodes }: RestoreReview): string => {
+export const describeReviewState = ({ state, acceptedBy, isOnHold, awaitedNodes }: RestoreReview): Wording => {
   const acceptance = {
-    pending: 'The review is waiting for an administrator to run "quorate cluster restore accept".',
+    pending: advice`The review is waiting for an administrator to run ${step('accept-cluster-restore')}.`,
     accepted: `The review was accepted by ${acceptedBy}.`,
     'not-required': 'Nothing needed a decision.',
   }[state];
-  if (!isOnHold) return `${acceptance} The cluster is no longer on hold.`;
-  if (awaitedNodes.length === 0) return `The cluster is on hold. ${acceptance}`;
+  if (!isOnHold) return advice`${acceptance} The cluster is no longer on hold.`;
+  if (awaitedNodes.length === 0) return advice`The cluster is on hold. ${acceptance}`;
   const omitted = awaitedNodes.length - MAX_NAMED_NODES;
   const names = `${awaitedNodes.slice(0, MAX_NAMED_NODES).join(', ')}${omitted > 0 ? ` and ${omitted} more` : ''}`;
-  return `The cluster is on hold. ${acceptance} These hosts have not reported their VMs: ${names}. Reconnect each host, or power it off and run "quorate host confirm-off NODE".`;
+  return advice`The cluster is on hold. ${acceptance} These hosts have not reported their VMs: ${names}. Reconnect each host, or power it off and run ${step('confirm-host-off', null, 'NODE')}.`;
 };
 
 /** Says what becomes of a record. The words apply to a restore and to an undo. */

@@ -1,9 +1,10 @@
 // The health checks about certificates and keys.
 
+import { advice, joinAdvice, step, type Wording } from '../../steps/advice';
 import { formatTime, pluralize } from '../../text/format';
 import { defineCheck } from '../declaration';
 import { formatCoarseDuration } from '../format-time';
-import { type AcmeHealth, type HealthView, selfName } from '../health-view';
+import { type HealthView, selfName } from '../health-view';
 import { CERTIFICATE_CRITICAL_MS, CERTIFICATE_WARN_MS, CUSTOM_CERTIFICATE_WARN_MS } from '../thresholds';
 
 /** The warning starts early enough for an operator to schedule the CA rotation. */
@@ -15,8 +16,7 @@ const ROTATION_PAUSED_MS = 7 * 86_400_000;
 const DAY_MS = 86_400_000;
 const TLS_FILES_REMEDY =
   'Fix the files set in listeners.public.cert_file and key_file. They are reloaded within a minute, without a restart.';
-const ORDER_REMEDY =
-  'Check the DNS records, and either port 80 or the credentials of the DNS provider. Quorate retries automatically. To retry now, select Renew now on the Certificates page, or run "quorate cluster certificate acme --renew".';
+const ORDER_REMEDY = advice`Check the DNS records, and either port 80 or the credentials of the DNS provider. Quorate retries automatically. To retry now, run ${step('renew-certificate')}.`;
 const KEY_USES = {
   'CA key': 'The host cannot accept joins or renew its own certificates.',
   'cluster key': 'The host cannot encrypt or decrypt stored secrets, so signing in through it may fail.',
@@ -52,7 +52,7 @@ export const certificateChecks = {
           ? 'When the CA expires, all cluster certificates will become invalid, and the hosts will be unable to connect to each other.'
           : 'Hosts cannot open new connections to each other, and no host can join. Existing connections keep working.',
         evidence: `valid from ${formatTime(notBefore)} to ${formatTime(notAfter)}`,
-        remedy: `${isValid ? 'Rotate' : 'Check the clock of each host with "date -u". If the clocks are correct, rotate'} the CA with "quorate cluster rotate --ca". The rotation takes a few minutes and causes no downtime.`,
+        remedy: advice`${isValid ? 'Rotate' : 'Check the clock of each host with "date -u". If the clocks are correct, rotate'} the CA with ${step('rotate-ca')}. The rotation takes a few minutes and causes no downtime.`,
       };
     },
   }),
@@ -89,7 +89,7 @@ export const certificateChecks = {
       ...(file === null && {
         title: `The uploaded certificate ${leftMs <= 0 ? 'has expired' : 'expires soon'}.`,
         impact: 'Browsers and API clients reject an expired certificate.',
-        remedy: 'Upload a new certificate on the Certificates page, or with "quorate cluster certificate upload".',
+        remedy: advice`Upload a new certificate with ${step('upload-certificate')}.`,
         subject: null,
       }),
     }),
@@ -97,7 +97,7 @@ export const certificateChecks = {
   /** `name` is null for a failed ACME order, which concerns all replicas. */
   CERTIFICATE_FAILING: defineCheck<{
     readonly name: string | null;
-    readonly problems: AcmeHealth['problems'];
+    readonly problems: readonly { readonly message: string; readonly hint: Wording }[];
     readonly isExpiring: boolean;
   }>({
     guide: 'guides/tls-certificates#troubleshoot-acme',
@@ -129,7 +129,7 @@ export const certificateChecks = {
           : `${name} cannot load or renew the dashboard's certificate.`,
       impact: `The previous certificate stays in use, or a certificate from the cluster CA if there was none. ${isExpiring ? 'It has less than a week left.' : 'It may expire, or browsers may not trust it.'}`,
       evidence: problems.map(({ message }) => message).join('; '),
-      remedy: problems.map(({ hint }) => hint).join(' '),
+      remedy: joinAdvice(problems.map(({ hint }) => hint)),
       subject: name,
     }),
   }),
@@ -175,8 +175,8 @@ export const certificateChecks = {
         : 'Quorate restarts on one host at a time, and no host can join until the rotation finishes. The rotation continues automatically after an outage.',
       evidence: `in phase ${phase} for ${formatCoarseDuration(sinceMs)}${now === null ? '' : `: ${now}`}`,
       remedy: isHeld
-        ? 'Install both CAs on your clients (see "quorate cluster certificate show --ca"), then run "quorate task resume ca.rotate".'
-        : 'Run "quorate task show ca.rotate". If the rotation is waiting for a host, start that host. If the host is permanently gone, remove it with "quorate cluster member remove".',
+        ? advice`Install both CAs on your clients (see ${step('show-certificates', null, '--ca')}), then run ${step('resume-task', 'ca.rotate')}.`
+        : advice`Run ${step('show-task', 'ca.rotate')}. If the rotation is waiting for a host, start that host. If the host is permanently gone, remove it with ${step('remove-member')}.`,
     }),
   }),
 };

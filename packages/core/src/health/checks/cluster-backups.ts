@@ -4,6 +4,7 @@ import type { LifecycleProblem } from '../../cluster-backups/snapshots/bucket-li
 import { MISSING_LOCK_REASONS, type ObjectLockStatus } from '../../cluster-backups/snapshots/object-lock-status';
 import type { Retention, RetentionTier } from '../../cluster-backups/snapshots/retention';
 import type { KitProblem } from '../../cluster-restore/recovery/kit';
+import { advice, step, type Wording } from '../../steps/advice';
 import { formatDuration } from '../../text/duration';
 import { formatTime } from '../../text/format';
 import { findSoleBackupHolder, findStaleBackup } from '../backup-health';
@@ -73,8 +74,7 @@ export const clusterBackupChecks = {
         ? 'This copy failed a test restore. Another host has a verified copy.'
         : 'This copy failed a test restore, and no other copy has been verified.',
       evidence: `the check "${check}" failed: ${detail}`,
-      remedy:
-        `Check the disk of ${replica}, then delete this copy on the Backups page or with "quorate cluster backup delete ${name}". ${hasOther ? '' : 'Create a new backup with "quorate cluster backup create".'}`.trim(),
+      remedy: advice`Check the disk of ${replica}, then delete this copy with ${step('delete-cluster-backup', name)}.${hasOther ? '' : advice` Create a new backup with ${step('back-up-cluster')}.`}`,
       subject: replica,
     }),
   }),
@@ -89,7 +89,7 @@ export const clusterBackupChecks = {
       impact:
         'New changes are not backed up until a backup succeeds. Quorate retries automatically, with increasing delays.',
       evidence: describeFailure(failure),
-      remedy: `${hint ?? 'Run "quorate cluster backup status" to see the cause and how to fix it.'} Afterward, run "quorate cluster backup create --replica ${name}" to test the fix.`,
+      remedy: advice`${hint ?? advice`Run ${step('show-cluster-backups')} to see the cause and how to fix it.`} Afterward, run ${step('back-up-cluster', null, `--replica ${name}`)} to test the fix.`,
       subject: name,
     }),
   }),
@@ -110,8 +110,7 @@ export const clusterBackupChecks = {
         age === null
           ? `the latest verified backups are stored only on removed hosts: ${formatList(gone)}`
           : `${age.ageMs === null ? 'no backup has been verified' : `the latest verified backup is ${formatDuration(floorToMinutes(age.ageMs))} old`}; the target age is ${formatDuration(age.targetAgeMs)}`,
-      remedy:
-        'Run "quorate cluster backup create". If the problem returns, check with "quorate cluster backup status" that backups pass verification, and with "quorate cluster backup policy show" that the interval is shorter than the target age.',
+      remedy: advice`Run ${step('back-up-cluster')}. If the problem returns, check with ${step('show-cluster-backups')} that backups pass verification, and with ${step('show-cluster-backup-policy')} that the interval is shorter than the target age.`,
     }),
   }),
   /** `name` is the only replica that has the newest backup. `isAlone` is true if the cluster has no other replica. */
@@ -129,8 +128,8 @@ export const clusterBackupChecks = {
       impact: 'If that disk fails, both the data and its backups will be lost.',
       evidence: `no recent verified copy exists on another host, on another disk or in an object store`,
       remedy: isAlone
-        ? 'Configure an object store or a directory on another disk, with "Edit policy" on the Backups page or with "quorate cluster backup policy set --dir /mnt/backups". Alternatively, add a host to store copies.'
-        : 'Enable copies on the other hosts with "quorate cluster backup policy set --copies yes". If copies are already enabled, run "quorate cluster backup status" to see why they fail.',
+        ? advice`Configure an object store or a directory on another disk, with ${step('edit-cluster-backup-policy', null, '--dir /mnt/backups')}. Alternatively, add a host to store copies.`
+        : advice`Enable copies on the other hosts with ${step('edit-cluster-backup-policy', null, '--copies yes')}. If copies are already enabled, run ${step('show-cluster-backups')} to see why they fail.`,
       subject: name,
     }),
   }),
@@ -149,7 +148,7 @@ export const clusterBackupChecks = {
       impact:
         'The restored data contains an older policy that keeps fewer backups. Applying that policy would delete backups that you may still need.',
       evidence: `retention before the restore: ${formatRetention(kept)}; restored retention: ${formatRetention(desired)}`,
-      remedy: `To keep the previous retention, run "quorate cluster backup policy set ${formatRetentionFlags(kept)}". To accept the restored retention and delete the extra backups, run "quorate cluster backup policy set ${formatRetentionFlags(desired)}".`,
+      remedy: advice`To keep the previous retention, run ${step('edit-cluster-backup-policy', null, formatRetentionFlags(kept))}. To accept the restored retention and delete the extra backups, run ${step('edit-cluster-backup-policy', null, formatRetentionFlags(desired))}.`,
     }),
   }),
   /** `isOffSiteLost` is true if no kit can restore the backups in the object store or in a shared pool. */
@@ -175,8 +174,7 @@ export const clusterBackupChecks = {
         'older-key': 'the cluster key was rotated after the kit was created',
         'older-storage': 'replicated storage got its key after the kit was created',
       }[problem],
-      remedy:
-        'Create a recovery kit on the Recovery page or with "quorate cluster recovery-kit create". Store it separately from the backups.',
+      remedy: advice`Create a recovery kit with ${step('create-recovery-kit')}. Store it separately from the backups.`,
     }),
   }),
   /** `name` is null for the continuous backup. */
@@ -184,7 +182,7 @@ export const clusterBackupChecks = {
     readonly name: string | null;
     readonly place: string;
     readonly reason: string;
-    readonly hint?: string | undefined;
+    readonly hint?: Wording | undefined;
   }>({
     guide: 'guides/off-site-backups#upload-backups-to-an-object-store',
     action: 'show-cluster-backups',
@@ -199,7 +197,7 @@ export const clusterBackupChecks = {
       const hint =
         problem === null
           ? `Check the network bandwidth to ${place}.`
-          : 'Run "quorate cluster backup status". If the object store has no backup yet, run "quorate cluster backup create".';
+          : advice`Run ${step('show-cluster-backups')}. If the object store has no backup yet, run ${step('back-up-cluster')}.`;
       return [...uploads, { name: null, place, reason, hint }];
     },
     describe: ({ name, place, reason, hint }) => ({
@@ -211,7 +209,7 @@ export const clusterBackupChecks = {
       impact:
         'If all control plane hosts fail now, the changes that have not been uploaded will be lost. Uploads are retried automatically.',
       evidence: reason,
-      remedy: `${hint ?? 'Check the object store and the workers.backup.s3 settings.'} "quorate cluster backup policy show" shows where each setting is defined.`,
+      remedy: advice`${hint ?? 'Check the object store and the workers.backup.s3 settings.'} ${step('show-cluster-backup-policy')} shows where each setting is defined.`,
       subject: name,
     }),
   }),
@@ -258,7 +256,7 @@ export const clusterBackupChecks = {
       title: `${name} cannot send the backup success ping.`,
       impact: 'Backups are still created, but the monitoring service at ping_url may report them as missing.',
       evidence: describeFailure(failure),
-      remedy: `Check ping_url with "quorate cluster backup policy show", and make sure that ${name} can reach that URL. The ping is retried automatically.`,
+      remedy: advice`Check ping_url with ${step('show-cluster-backup-policy')}, and make sure that ${name} can reach that URL. The ping is retried automatically.`,
       subject: name,
     }),
   }),

@@ -1,6 +1,7 @@
 // The health checks about the addresses, settings, clocks and file permissions of the replicas.
 
 import { CLOCK_WARN_MS } from '../../join/checks';
+import { advice, step } from '../../steps/advice';
 import { defineCheck } from '../declaration';
 import { formatList } from '../format-list';
 import { type HealthView, memberLabel, type SettingsProblems, selfName } from '../health-view';
@@ -88,7 +89,7 @@ export const configurationChecks = {
       evidence: replicas
         .map(({ name, value, source }) => `${name}: ${value ?? 'not set'}${source === null ? '' : ` (${source})`}`)
         .join('; '),
-      remedy: `Store the value in the cluster, on the Settings page or with "quorate settings set". Then remove it from the configuration of ${formatList(replicas.flatMap(({ name, source }) => (source === null ? [] : [name])))}, and restart quorated on one host at a time.`,
+      remedy: advice`Store the value in the cluster with ${step('edit-settings')}. Then remove it from the configuration of ${formatList(replicas.flatMap(({ name, source }) => (source === null ? [] : [name])))}, and restart quorated on one host at a time.`,
       subject: key,
     }),
   }),
@@ -104,7 +105,7 @@ export const configurationChecks = {
       title: `${name} cannot apply a cluster setting.`,
       impact: 'The host runs without the setting, or with its last readable settings.',
       evidence: problems.map(({ key, reason }) => `${key}: ${reason}`).join('; '),
-      remedy: `Change the setting on the Settings page or with "quorate settings set", or correct the configuration of ${name}.`,
+      remedy: advice`Change the setting with ${step('edit-settings')}, or correct the configuration of ${name}.`,
       subject: name,
     }),
   }),
@@ -207,7 +208,7 @@ export const configurationChecks = {
       title: `Alerts cannot be delivered to channel ${channel}.`,
       impact: 'Recipients of this channel are not being notified. An alert that reached no recipient is retried.',
       evidence: failure,
-      remedy: `Fix the receiver, or change the channel with "quorate alert channel set ${channel}". Then test the channel: "quorate alert channel test ${channel}".`,
+      remedy: advice`Fix the receiver, or change the channel with ${step('edit-alert-channel', channel)}. Then test the channel: ${step('test-alert-channel', channel)}.`,
       subject: channel,
     }),
   }),

@@ -1,6 +1,7 @@
 // The health checks about the etcd database, and the disks and files of the replicas.
 
 import { type Disk, evaluateDisk } from '../../cluster/disk';
+import { advice, shellCommand, step } from '../../steps/advice';
 import { formatBytes, pluralize } from '../../text/format';
 import { type CheckMessages, defineCheck } from '../declaration';
 import { formatList } from '../format-list';
@@ -54,8 +55,7 @@ export const databaseChecks = {
           : `The database on ${name} is expected to be full in ${formatCoarseDuration(fullInMs)}.`,
       impact: 'When the database reaches its quota, the cluster will reject all writes.',
       evidence: `${formatBytes(sizeBytes)} of ${formatBytes(quotaBytes)} used (${Math.floor((100 * sizeBytes) / quotaBytes)}%)${fullInMs === null ? '' : `; full in ${formatCoarseDuration(fullInMs)} at the current growth rate`}`,
-      remedy:
-        'Run "quorate cluster database --defrag" to see what uses the space and to reclaim unused space. If that is not enough, delete unneeded data, or raise etcd.quota_backend_bytes on every control plane host and restart quorateds one at a time.',
+      remedy: advice`Run ${step('defragment-database')} to see what uses the space and to reclaim unused space. If that is not enough, delete unneeded data, or raise etcd.quota_backend_bytes on every control plane host and restart quorateds one at a time.`,
       subject: name,
     }),
   }),
@@ -69,8 +69,7 @@ export const databaseChecks = {
       impact:
         'An etcd member reached its quota and raised the NOSPACE alarm. The alarm blocks writes on the whole cluster until it is disarmed.',
       evidence: message,
-      remedy:
-        'Run "quorate cluster database --defrag" to compact and defragment every member and disarm the alarm. If the database is still too large, the command temporarily adds some space. Then delete the largest items that the command lists, or raise etcd.quota_backend_bytes.',
+      remedy: advice`Run ${step('defragment-database')} to compact and defragment every member and disarm the alarm. If the database is still too large, the command temporarily adds some space. Then delete the largest items that the command lists, or raise etcd.quota_backend_bytes.`,
     }),
   }),
   DISK_UNHEALTHY: defineCheck<{ readonly name: string; readonly disk: Disk }>({
@@ -105,7 +104,7 @@ export const databaseChecks = {
         evidence: disk.isReadOnly ? `${path} is on a read-only file system` : `${path}: ${space}${inodes}${forecast}`,
         remedy: disk.isReadOnly
           ? `Run "dmesg" on ${name} to check for disk errors, then remount the file system read-write. The host recovers automatically.`
-          : `Free up disk space on ${name}, or enlarge the disk. ${use === 'data' ? 'etcd restarts automatically.' : 'Deleted backups keep their space until you run "quorated backup purge --cluster" there. To keep fewer backups, first run "quorate cluster backup policy set --retention N". If workers.backup.retention is set in the configuration file, change it there.'}`,
+          : advice`Free up disk space on ${name}, or enlarge the disk. ${use === 'data' ? 'etcd restarts automatically.' : advice`Deleted backups keep their space until you run "quorated backup purge --cluster" there. To keep fewer backups, first run ${step('edit-cluster-backup-policy', null, '--retention N')}. If workers.backup.retention is set in the configuration file, change it there.`}`,
         subject: name,
       };
     },
@@ -128,7 +127,7 @@ export const databaseChecks = {
           impact:
             'The data hashes of the members differ, so etcd raised the CORRUPT alarm and rejects all writes. Reads still work, but may return corrupt data.',
           evidence: facts.message,
-          remedy: 'Identify the corrupt member, and run "quorate cluster member rebuild NAME" on another host.',
+          remedy: `Identify the corrupt member, and run ${shellCommand('cluster member rebuild NAME')} on another host.`,
         };
       const { name, revision, hash, majorityHash, majority } = facts;
       return {
@@ -137,7 +136,7 @@ export const databaseChecks = {
         impact:
           'The database of this host differs from the majority, so etcd would have returned wrong values. The other hosts keep running, with failure tolerance reduced by one.',
         evidence: `at revision ${revision}, the hash is ${hash} on ${name} but ${majorityHash} on ${formatList(majority)}`,
-        remedy: `Check the disk and memory of the host. Then run "quorate cluster member rebuild ${name}" on another host. The command removes the member, moves its data to the set-aside directory and joins it again.`,
+        remedy: `Check the disk and memory of the host. Then run ${shellCommand(`cluster member rebuild ${name}`)} on another host. The command removes the member, moves its data to the set-aside directory and joins it again.`,
         subject: name,
       };
     },
@@ -157,8 +156,7 @@ export const databaseChecks = {
         .slice(0, 3)
         .map(({ file, reason }) => `${file}: ${reason}`)
         .join('; '),
-      remedy:
-        'Run "quorate file list" to see which hosts store the files. Free up disk space, start a host that has a copy, or upload the files again. Do not remove any host until this is resolved.',
+      remedy: advice`Run ${step('list-files')} to see which hosts store the files. Free up disk space, start a host that has a copy, or upload the files again. Do not remove any host until this is resolved.`,
       subject: name,
     }),
   }),

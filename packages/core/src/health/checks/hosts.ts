@@ -1,6 +1,7 @@
 // The health checks about hosts that do not respond, and about their hardware and operating systems.
 
 import { isUp } from '../../cluster/member';
+import { advice, step, type Wording } from '../../steps/advice';
 import { formatTime, pluralize } from '../../text/format';
 import { defineCheck, definePublishedCheck } from '../declaration';
 import { describeFirst, formatList } from '../format-list';
@@ -34,7 +35,7 @@ export const hostChecks = {
         title: `Host ${name} is down.${vms.length === 0 ? '' : ` ${downVms}`}`,
         impact: describeImpact(host, 'do not fail over, but keep running if only quorated or the network has failed'),
         evidence: describeEvidence(host),
-        remedy: `Check the power and the network of ${name}, and that quorated is running. ${describeReplacement(name)}`,
+        remedy: advice`Check the power and the network of ${name}, and that quorated is running. ${describeReplacement(name)}`,
         subject: name,
       };
     },
@@ -49,7 +50,7 @@ export const hostChecks = {
       title: `Host ${host.name} is not ready.`,
       impact: describeImpact(host, 'may still be running, but cannot be managed'),
       evidence: describeEvidence(host),
-      remedy: `Run "journalctl -u quorate-agent" on ${host.name}, and check that the host can reach port 8443 on the control plane hosts. If the host no longer runs VMs, run "quorate host remove ${host.name}".`,
+      remedy: advice`Run "journalctl -u quorate-agent" on ${host.name}, and check that the host can reach port 8443 on the control plane hosts. If the host no longer runs VMs, run ${step('remove-host', host.name)}.`,
       subject: host.name,
     }),
   }),
@@ -61,9 +62,8 @@ export const hostChecks = {
       severity: 'warning',
       title: `The maintenance, reboot or update of ${nameHosts(hosts)} has stopped.`,
       impact: 'The host may be down or in maintenance, and no other host can be changed until the operation has ended.',
-      evidence: describeFirst(hosts, ({ step, reason }) => `Failed while ${step}: ${reason}`),
-      remedy:
-        'Run "quorate task list" to find the operation. Fix the cause and run "quorate task resume ID", or run "quorate task cancel ID" to return the host to service.',
+      evidence: describeFirst(hosts, (host) => `Failed while ${host.step}: ${host.reason}`),
+      remedy: advice`Run ${step('list-tasks')} to find the operation. Fix the cause and run ${step('resume-task', null, 'ID')}, or run ${step('cancel-task', null, 'ID')} to return the host to service.`,
     }),
   }),
   HOST_MIRROR_DEGRADED: definePublishedCheck<DegradedMirror>({
@@ -94,7 +94,7 @@ export const hostChecks = {
       title: `A PCI or USB device is missing or cannot be identified on ${nameHosts(devices)}.`,
       impact: 'A VM that has the device cannot start. A running VM gets a USB device again when it is reconnected.',
       evidence: describeFirst(devices, ({ host, device, reason }) => `${host}, device ${device}: ${reason}`),
-      remedy: `Run "quorate host show --devices ${devices[0]?.host}". Connect the hardware, or change the mapping with "quorate host device set ${devices[0]?.device}". To accept other hardware at the same address, remove the mapping and add it again.`,
+      remedy: advice`Run ${step('show-host-devices', devices[0]?.host)}. Connect the hardware, or change the mapping with ${step('edit-device', devices[0]?.device)}. To accept other hardware at the same address, remove the mapping and add it again.`,
     }),
   }),
   HOST_DISK_FAILING: definePublishedCheck<{
@@ -111,7 +111,7 @@ export const hostChecks = {
       title: `SMART reports disk problems on ${nameHosts(disks)}.`,
       impact: 'The disk may fail soon. Its data is then lost, unless the disk is part of a mirror.',
       evidence: describeFirst(disks, ({ host, disk, reasons }) => `${host}, disk ${disk}: ${reasons.join(', ')}`),
-      remedy: `Run "quorate host disk list ${disks[0]?.host}" to see what uses the disk. Replace it in its mirror with "quorate host disk replace", or move its VMs to another pool.`,
+      remedy: advice`Run ${step('show-host-disks', disks[0]?.host)} to see what uses the disk. Replace it in its mirror with ${step('replace-host-disk')}, or move its VMs to another pool.`,
     }),
   }),
   HOST_NFS_NOT_MOUNTED: definePublishedCheck<{ readonly host: string; readonly pool: string; readonly source: string }>(
@@ -123,7 +123,7 @@ export const hostChecks = {
         title: `An NFS storage pool is missing on ${nameHosts(mounts)}.`,
         impact: "The pool's VMs cannot run on the host, or fail over to it. Quorate retries every minute.",
         evidence: describeFirst(mounts, ({ host, pool, source }) => `${host}: pool ${pool} (${source})`),
-        remedy: `Run "quorate storage create ${mounts[0]?.pool} --nfs ${mounts[0]?.source}" to retry and to see the reason. Check that the server exports the directory to the host.`,
+        remedy: advice`Run ${step('create-pool', null, `${mounts[0]?.pool} --nfs ${mounts[0]?.source}`)} to retry and to see the reason. Check that the server exports the directory to the host.`,
       }),
     },
   ),
@@ -139,8 +139,7 @@ export const hostChecks = {
         shutdowns,
         ({ requestedBy, isEmergency }) => `${requestedBy} requested ${isEmergency ? 'an emergency' : 'the'} shutdown`,
       ),
-      remedy:
-        'Run "quorate task show cluster.shutdown" to see the progress. While the guests stop, "quorate task cancel cluster.shutdown" ends a shutdown that is not an emergency.',
+      remedy: advice`Run ${step('show-task', 'cluster.shutdown')} to see the progress. While the guests stop, ${step('cancel-task', 'cluster.shutdown')} ends a shutdown that is not an emergency.`,
     }),
   }),
   HOST_REPLACEMENT_UNFINISHED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
@@ -152,7 +151,7 @@ export const hostChecks = {
       title: `The replacement of ${nameHosts(hosts)} is not finished.`,
       impact: 'The cluster lacks the vote or the capacity of the old host, and its VMs may not have been restored.',
       evidence: describeFirst(hosts, ({ host, reason }) => `${host}: ${reason}`),
-      remedy: 'Run "quorate task list" to see the next step.',
+      remedy: advice`Run ${step('list-tasks')} to see the next step.`,
     }),
   }),
   HOST_SERVICE_FAILED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
@@ -177,7 +176,7 @@ export const hostChecks = {
       title: `The test of the BMC has failed for ${nameHosts(hosts)}.`,
       impact: 'Quorate cannot power the host on or off. VMs and their failover are not affected.',
       evidence: describeFirst(hosts, ({ host, reason }) => `${host}: ${reason}`),
-      remedy: `Check the network, the address and the login of the BMC. Then run "quorate host bmc test ${hosts[0]?.host}".`,
+      remedy: advice`Check the network, the address and the login of the BMC. Then run ${step('test-bmc', hosts[0]?.host)}.`,
     }),
   }),
   HOST_NETWORK_DEGRADED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
@@ -189,7 +188,7 @@ export const hostChecks = {
       title: `The network of ${nameHosts(hosts)} is degraded.`,
       impact: 'A bond has lost its redundancy, or an interface does not have the settings that Quorate manages.',
       evidence: describeFirst(hosts, ({ host, reason }) => `${host}: ${reason}`),
-      remedy: `Run "quorate host network show ${hosts[0]?.host}". Check the cable and the switch port, or undo the manual change.`,
+      remedy: advice`Run ${step('show-host-network', hosts[0]?.host)}. Check the cable and the switch port, or undo the manual change.`,
     }),
   }),
 };
@@ -207,16 +206,16 @@ const describeMirrorImpact = (mirrors: readonly DegradedMirror[]): string => {
     : 'The VM disks in the storage pool are lost if its last disk fails.';
 };
 
-const describeMirrorRemedy = (mirrors: readonly DegradedMirror[]): string => {
+const describeMirrorRemedy = (mirrors: readonly DegradedMirror[]): Wording => {
   const mirror = mirrors.find(({ state }) => state !== 'rebuilding');
   if (mirror === undefined)
-    return `Wait until the copy is complete. "quorate host disk list ${mirrors[0]?.host}" shows its progress.`;
+    return advice`Wait until the copy is complete. ${step('show-host-disks', mirrors[0]?.host)} shows its progress.`;
   const { host, pool, array, isReplaceable } = mirror;
   if (array)
-    return `Run "quorate host disk list ${host}" to see the arrays. Replace the failed or missing disk of ${array} with mdadm, lvconvert, zpool or btrfs.`;
+    return advice`Run ${step('show-host-disks', host)} to see the arrays. Replace the failed or missing disk of ${array} with mdadm, lvconvert, zpool or btrfs.`;
   if (!isReplaceable)
-    return `Run "quorate host disk list ${host}" to see the disks. Replace the failed or missing disk with mdadm, and install the boot loader on the new disk.`;
-  return `Connect a new disk, or the one that was missing, and run "quorate host disk replace ${host} ${pool ?? '--system'} --disk ID".`;
+    return advice`Run ${step('show-host-disks', host)} to see the disks. Replace the failed or missing disk with mdadm, and install the boot loader on the new disk.`;
+  return advice`Connect a new disk, or the one that was missing, and run ${step('replace-host-disk', host, `${pool ?? '--system'} --disk ID`)}.`;
 };
 
 /** VMs without HA come first, because they need an operator. */
@@ -258,5 +257,5 @@ const findSilentReplicas = ({ nodes, members, peerErrors, rejoins, quorum, nowMs
   });
 
 /** Returns the remedy for a host that stays down. The replacement covers its vote, its VMs and its part of the storage. */
-export const describeReplacement = (host = 'HOST'): string =>
-  `If the host cannot be repaired, run "quorate host replace ${host}".`;
+export const describeReplacement = (host?: string): Wording =>
+  advice`If the host cannot be repaired, run ${step('replace-host', host, host === undefined ? 'HOST' : '')}.`;

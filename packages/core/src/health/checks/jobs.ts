@@ -1,6 +1,7 @@
 // The health checks about jobs and schedules.
 
 import { type BoundWork, describeBoundWork } from '../../jobs/waits-for';
+import { advice, joinAdvice, step, type Wording } from '../../steps/advice';
 import { formatBytes, pluralize } from '../../text/format';
 import { defineCheck, definePublishedCheck } from '../declaration';
 import { describeFirst, formatList } from '../format-list';
@@ -23,10 +24,10 @@ type StalledJobs = {
 /** Jobs without a timeout that have held all slots for this long may never finish. */
 const JOB_STALLED_MS = 10 * 60_000;
 const STALL_REMEDIES = {
-  paused: 'Resume a paused queue with "quorate job queue set --resume NAME".',
-  limited: 'Raise the limit of the queue with "quorate job queue set NAME".',
+  paused: advice`Resume a paused queue with ${step('resume-queue', null, 'NAME')}.`,
+  limited: advice`Raise the limit of the queue with ${step('edit-queue', null, 'NAME')}.`,
   busy: 'If the running jobs are healthy, raise the concurrency of the workers or start more workers.',
-} as const satisfies Record<StalledJobs['reason'], string>;
+} as const satisfies Record<StalledJobs['reason'], Wording>;
 
 export const jobChecks = {
   JOBS_WITHOUT_WORKER: defineCheck<BoundWork>({
@@ -42,13 +43,13 @@ export const jobChecks = {
         ? {
             title: `Jobs or schedules are pinned to ${replica}, which is not in the cluster.`,
             impact: 'A job or schedule that is pinned to a host cannot run on any other host.',
-            remedy: `Assign the schedules to another host with "quorate job schedule set NAME --replica …", and cancel the jobs (see "quorate job list --phase queued"). Alternatively, add a host named ${replica}.`,
+            remedy: advice`Assign the schedules to another host with ${step('edit-schedule', null, 'NAME --replica …')}, and cancel the jobs (see ${step('list-jobs', null, '--phase queued')}). Alternatively, add a host named ${replica}.`,
             subject: replica,
           }
         : {
             title: `No worker is available for ${kind} jobs.`,
             impact: 'Jobs of this kind are run by external workers. They stay queued until a worker claims them.',
-            remedy: `Start a worker for ${kind} jobs in these queues, or correct the kinds and queues of a running worker. Names are case-sensitive. Alternatively, cancel the jobs (see "quorate job list --stranded").`,
+            remedy: advice`Start a worker for ${kind} jobs in these queues, or correct the kinds and queues of a running worker. Names are case-sensitive. Alternatively, cancel the jobs (see ${step('list-stranded-jobs')}).`,
             subject: kind,
           }),
     }),
@@ -80,8 +81,7 @@ export const jobChecks = {
         const work = schedule === null ? kind : `schedule ${schedule}`;
         return `${work} (${jobId === null ? 'no job was created' : `job ${jobId}`}): ${reason}`;
       }),
-      remedy:
-        'Run "quorate job show ID", "quorate job list --phase quarantined" or "quorate job schedule list", and fix the cause. The check passes when a later run succeeds, or when you retry or delete the failed job.',
+      remedy: advice`Run ${step('show-job', null, 'ID')}, ${step('list-jobs', null, '--phase quarantined')} or ${step('list-schedules')}, and fix the cause. The check passes when a later run succeeds, or when you retry or delete the failed job.`,
     }),
   }),
   /** Ready jobs that wait for a paused queue, or for running jobs of which none has ended recently. */
@@ -101,15 +101,17 @@ export const jobChecks = {
     ],
     describe: (stalls) => {
       const untimed = stalls.filter(({ jobWithoutTimeout }) => jobWithoutTimeout !== null);
-      const remedies: string[] = [...new Set(stalls.map(({ reason }) => STALL_REMEDIES[reason]))];
+      const remedies: Wording[] = [...new Set(stalls.map(({ reason }) => STALL_REMEDIES[reason]))];
       if (untimed.length > 0)
-        remedies.push('Stop a job that hangs with "quorate job cancel ID", and enqueue such jobs with a timeout.');
+        remedies.push(
+          advice`Stop a job that hangs with ${step('cancel-job', null, 'ID')}, and enqueue such jobs with a timeout.`,
+        );
       return {
         severity: untimed.some(({ runningForMs }) => runningForMs >= JOB_STALLED_MS) ? 'warning' : 'info',
         title: 'Jobs are ready, but cannot start.',
         impact: 'The jobs stay queued. A handler that never returns keeps its slot unless its job has a timeout.',
         evidence: describeFirst(stalls, describeStall),
-        remedy: remedies.join(' '),
+        remedy: joinAdvice(remedies),
       };
     },
   }),
@@ -130,7 +132,7 @@ export const jobChecks = {
         evidence: isKeys
           ? `the records of ${budget.keyKind} keys ${use}`
           : `unfinished jobs ${use}; largest queue: ${budget.largestQueue}`,
-        remedy: `${isKeys ? 'Let the client library generate the keys, and reuse one client for many requests.' : 'Run "quorate job queue list". Add workers, resume paused queues, or cancel jobs.'} To raise the limit, increase etcd.quota_backend_bytes on every control plane host.`,
+        remedy: advice`${isKeys ? 'Let the client library generate the keys, and reuse one client for many requests.' : advice`Run ${step('list-queues')}. Add workers, resume paused queues, or cancel jobs.`} To raise the limit, increase etcd.quota_backend_bytes on every control plane host.`,
         subject: isKeys ? 'idempotency-keys' : 'backlog',
       };
     },

@@ -1,6 +1,7 @@
 // The health checks about overlay networks and load balancers.
 
 import type { NetworkFault } from '../../nodes/network-faults';
+import { advice, joinAdvice, step } from '../../steps/advice';
 import { pluralize } from '../../text/format';
 import { definePublishedCheck, type PublishedFactsOf } from '../declaration';
 import { describeFirst, formatList, shorten } from '../format-list';
@@ -18,8 +19,7 @@ type NodeProblem = { readonly node: string; readonly reason: string };
 const PATH_REMEDIES = {
   unreachable:
     'Allow the UDP port in both directions, in the firewalls of the hosts and in any firewall between them. If other hosts cannot reach the address, set node.network.address.',
-  'small-mtu':
-    'Raise the MTU between the hosts to 1500 bytes, or allow IP fragments between them. Alternatively, move the VMs to a network with a smaller MTU ("quorate network create NAME --mtu 1280").',
+  'small-mtu': advice`Raise the MTU between the hosts to 1500 bytes, or allow IP fragments between them. Alternatively, move the VMs to a network with a smaller MTU (${step('create-network', null, 'NAME --mtu 1280')}).`,
 };
 
 export const networkChecks = {
@@ -49,7 +49,7 @@ export const networkChecks = {
         ({ node, endpoint, from, result }) =>
           `${result === 'small-mtu' ? 'large packets ' : ''}from ${from[0]}${from.length > 1 ? ` and ${pluralize(from.length - 1, 'other host')}` : ''} to ${node} (UDP ${endpoint})`,
       ),
-      remedy: [...new Set(paths.map(({ result }) => PATH_REMEDIES[result]))].join(' '),
+      remedy: joinAdvice([...new Set(paths.map(({ result }) => PATH_REMEDIES[result]))]),
     }),
   }),
   NETWORK_OUTBOUND_BLOCKED: definePublishedCheck<{ readonly node: string; readonly reason: string }>({
@@ -119,8 +119,7 @@ export const networkChecks = {
           ? `${entry.vm} in ${entry.networks.join(' and ')}, which share their proxy addresses`
           : `network ${entry.network} (${entry.cidr}) overlaps with ${entry.route} on ${entry.node}`,
       ),
-      remedy:
-        'Create another network with "quorate network create NAME", and move the NICs there with "quorate vm nic set". A new network gets its own proxy addresses if its project has fewer than 16 overlay networks.',
+      remedy: advice`Create another network with ${step('create-network', null, 'NAME')}, and move the NICs there with ${step('edit-vm-nic')}. A new network gets its own proxy addresses if its project has fewer than 16 overlay networks.`,
     }),
   }),
   VM_NETWORK_RESTART_NEEDED: definePublishedCheck<{ readonly vm: string; readonly node: string }>({
@@ -136,8 +135,7 @@ export const networkChecks = {
       impact:
         'A VM that was started before its host had overlay networks keeps its previous connection. The VM cannot reach the VMs in the overlay network, and security groups and load balancers do not apply to it.',
       evidence: describeFirst(vms, ({ vm, node }) => `${vm} on ${node}`),
-      remedy:
-        'Run "quorate vm reboot NAME" for each VM. A reboot from inside the guest is not enough. The VM keeps its addresses.',
+      remedy: advice`Run ${step('reboot-vm', null, 'NAME')} for each VM. A reboot from inside the guest is not enough. The VM keeps its addresses.`,
     }),
   }),
   LOAD_BALANCER_UNHEALTHY: definePublishedCheck<{ readonly name: string; readonly reason: string }>({
@@ -148,8 +146,7 @@ export const networkChecks = {
       title: `${balancers.length === 1 ? `Load balancer ${balancers[0]?.name} is` : `${balancers.length} load balancers are`} unhealthy.`,
       impact: 'Connections fail if a load balancer has no healthy backend, or if a host cannot listen on its port.',
       evidence: describeFirst(balancers, ({ name, reason }) => `${name}: ${shorten(reason)}`),
-      remedy:
-        'Run "quorate network load-balancer show NAME". Check that the backend VMs run, have matching labels and accept connections on the target port. If another process uses the published port, stop that process or publish a different port.',
+      remedy: advice`Run ${step('show-load-balancer', null, 'NAME')}. Check that the backend VMs run, have matching labels and accept connections on the target port. If another process uses the published port, stop that process or publish a different port.`,
     }),
   }),
   NETWORK_LINK_FAILED: definePublishedCheck<NetworkFault>({

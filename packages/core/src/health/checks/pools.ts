@@ -1,6 +1,7 @@
 // The health checks about storage pools and images.
 
 import { NFS_MOUNT_OPTIONS } from '../../nodes/pool-file-system';
+import { advice, joinAdvice, step } from '../../steps/advice';
 import { formatBytes, pluralize } from '../../text/format';
 import { definePublishedCheck } from '../declaration';
 import { describeFirst, shorten } from '../format-list';
@@ -45,8 +46,7 @@ export const poolChecks = {
         (entry) =>
           `${describeDirectory(entry)} has ${formatBytes(entry.freeBytes)} of ${formatBytes(entry.totalBytes)} free`,
       ),
-      remedy:
-        'Enlarge the file system, delete VMs, snapshots or VM backups that you do not need, or migrate VMs to another pool. Deleted VM backups keep their space until root runs "quorated backup purge --vms". Run "quorate storage show NAME" to see what uses the space.',
+      remedy: advice`Enlarge the file system, delete VMs, snapshots or VM backups that you do not need, or migrate VMs to another pool. Deleted VM backups keep their space until root runs "quorated backup purge --vms". Run ${step('show-pool', null, 'NAME')} to see what uses the space.`,
     }),
   }),
   POOL_UNUSABLE: definePublishedCheck<{
@@ -64,16 +64,14 @@ export const poolChecks = {
       impact:
         'A host cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused. Its HA VMs wait too, unless another host can use the pool and the pool is on Ceph, NFS 4.1 or NFS 4.2.',
       evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
-      remedy: [
-        ...new Set(
-          directories.map(({ storesFiles = true }) =>
-            !storesFiles
-              ? 'Check that the host can reach Ceph over the storage network. For replicated storage, "quorate storage status" shows the cause.'
-              : "On the host, check that the pool's file system is mounted and responds, and that Quorate can access the directory.",
-          ),
+      remedy: joinAdvice([
+        ...[...new Set(directories.map(({ storesFiles = true }) => storesFiles))].map((storesFiles) =>
+          !storesFiles
+            ? advice`Check that the host can reach Ceph over the storage network. For replicated storage, ${step('show-storage')} shows the cause.`
+            : "On the host, check that the pool's file system is mounted and responds, and that Quorate can access the directory.",
         ),
         'The pool then becomes usable automatically.',
-      ].join(' '),
+      ]),
     }),
   }),
   /** `isCertain` is false if a node that may have a copy did not respond. */
@@ -93,8 +91,7 @@ export const poolChecks = {
         images,
         ({ image, isCertain }) => `${image} (${isCertain ? 'no host has a copy' : 'some hosts did not respond'})`,
       ),
-      remedy:
-        'Start a host that has a copy, or download the image again with "quorate image copy". If all copies are lost, delete the image and create it again.',
+      remedy: advice`Start a host that has a copy, or download the image again with ${step('copy-image')}. If all copies are lost, delete the image and create it again.`,
     }),
   }),
 };

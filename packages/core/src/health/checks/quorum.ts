@@ -2,6 +2,7 @@
 
 import { isUp } from '../../cluster/member';
 import { describeNewerGenerationRemedy } from '../../cluster-restore/recovery/generation';
+import { advice, step } from '../../steps/advice';
 import { formatTime, pluralize } from '../../text/format';
 import { defineCheck } from '../declaration';
 import { formatList } from '../format-list';
@@ -94,7 +95,7 @@ export const quorumChecks = {
             ? { evidence: 'two voters cannot reach each other', remedy: 'Repair the link between them.' }
             : {
                 evidence: `${reachable} of ${voters} voters are up; down: ${formatList(down)}`,
-                remedy: `Start ${formatList(down)}. ${describeReplacement(down[0])}`,
+                remedy: advice`Start ${formatList(down)}. ${describeReplacement(down[0])}`,
               }),
         };
       const recovery = recovered
@@ -108,7 +109,7 @@ export const quorumChecks = {
             ? 'If this host fails, the cluster will be unavailable. If its disk fails, the cluster data will be lost.'
             : 'If either host fails, the cluster loses its quorum and cannot accept writes.',
         evidence: `${pluralize(voters, 'voter')}${recovery}`,
-        remedy: `Add ${voters === 1 ? 'two hosts' : 'a host'}. Run "quorate host add${voters === 1 ? ' --count 2' : ''}", then run "quorated join" on each new host.${recovered ? ' A former host needs the option --force.' : ''}`,
+        remedy: advice`Add ${voters === 1 ? 'two hosts' : 'a host'}. Run ${step('add-host', null, voters === 1 ? '--count 2' : '')}, then run "quorated join" on each new host.${recovered ? ' A former host needs the option --force.' : ''}`,
       };
     },
   }),

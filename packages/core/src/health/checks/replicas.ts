@@ -2,6 +2,7 @@
 
 import { isUp, type Maintenance } from '../../cluster/member';
 import type { RejoinReason } from '../../join/rejoin';
+import { advice, step, type Wording } from '../../steps/advice';
 import { formatTime } from '../../text/format';
 import { type CheckMessages, defineCheck } from '../declaration';
 import { formatList } from '../format-list';
@@ -23,7 +24,7 @@ export const replicaChecks = {
     readonly isSelf?: boolean;
     readonly name: string;
     readonly lastContactAt: string | null;
-    readonly reportedError: { readonly reason: string; readonly remedy: string } | null;
+    readonly reportedError: { readonly reason: string; readonly remedy: Wording } | null;
   }>({
     guide: 'guides/control-plane#if-a-replica-does-not-become-ready',
     example: { name: 'quorate-1', lastContactAt: null, reportedError: null },
@@ -50,7 +51,7 @@ export const replicaChecks = {
                 : `last seen at ${formatTime(lastContactAt)}`),
             remedy:
               report?.remedy ??
-              `Check that quorated is running on ${name} and that its cluster port is open. The host then reconnects automatically, even after a long outage. ${describeReplacement(name)}`,
+              advice`Check that quorated is running on ${name} and that its cluster port is open. The host then reconnects automatically, even after a long outage. ${describeReplacement(name)}`,
             subject: name,
           },
   }),
@@ -93,7 +94,7 @@ export const replicaChecks = {
       title: `${name} is in maintenance mode${isUp ? '' : ' and is down'}.`,
       impact: 'The host will not become the leader or run jobs, and warnings about it are suppressed.',
       evidence: `${reason === '' ? '' : `${reason}; `}set by ${by} until ${formatTime(until)}`,
-      remedy: `Maintenance mode expires automatically. To end it now, run "quorate cluster member drain --end ${name}".`,
+      remedy: advice`Maintenance mode expires automatically. To end it now, run ${step('end-member-drain', name)}.`,
       subject: name,
     }),
   }),
@@ -132,7 +133,7 @@ export const replicaChecks = {
           ? 'The cluster membership is unchanged, and the attempt does not count toward the usage limit of the join token.'
           : 'Hosts join one at a time, so other joins are blocked. Quorate evicts a learner that makes no progress.',
       evidence: reason,
-      remedy: `Run the same "quorated join" command on ${name} again. It repeats every check and prints the fix for each one that fails.${learnerId === null ? '' : ` To give up, run "quorate cluster member remove ${learnerId}".`}`,
+      remedy: advice`Run the same "quorated join" command on ${name} again. It repeats every check and prints the fix for each one that fails.${learnerId === null ? '' : advice` To give up, run ${step('remove-member', learnerId)}.`}`,
       subject: name,
     }),
   }),
@@ -186,7 +187,7 @@ export const replicaChecks = {
           'The data of this host is corrupt. The host must rejoin as a new member and copy the data from the leader.',
       }[reason],
       evidence: `last requested ${formatTimeAgo(agoMs)}; waiting for approval`,
-      remedy: `To approve the request, run "quorate cluster member rejoin --approve ${name}". The host moves its old data to the set-aside directory and joins as a learner. To deny the request, run "quorate cluster member rejoin --deny ${name}".`,
+      remedy: advice`To approve the request, run ${step('approve-rejoin', name)}. The host moves its old data to the set-aside directory and joins as a learner. To deny the request, run ${step('deny-rejoin', name)}.`,
       subject: name,
     }),
   }),
@@ -197,7 +198,7 @@ const describePendingRejoin = (rejoins: HealthView['rejoins'], name: string) =>
   rejoins.some((rejoin) => rejoin.name === name)
     ? {
         reason: 'the host has requested to rejoin the cluster',
-        remedy: `Approve the request with "quorate cluster member rejoin --approve ${name}".`,
+        remedy: advice`Approve the request with ${step('approve-rejoin', name)}.`,
       }
     : null;
 

@@ -1,5 +1,6 @@
 // The health checks about replicated storage. `storage/status.ts` derives their facts from Ceph's state.
 
+import { advice, joinAdvice, step, type Wording } from '../../steps/advice';
 import { formatBytes, pluralize } from '../../text/format';
 import { definePublishedCheck, type PublishedFactsOf } from '../declaration';
 import { formatList } from '../format-list';
@@ -20,15 +21,13 @@ type DownDisk = {
 
 type StorageDisk = Omit<DownDisk, 'isOnline'>;
 
-const ADD_DISKS = 'add disks with "quorate storage add-disk"';
+const ADD_DISKS = advice`add disks with ${step('add-storage-disk')}`;
 const FREE_MONITOR_DISK = 'Free up space on the system disks of the storage hosts, because a monitor stops without it.';
-const CHECK_HARDWARE = 'Check the disks with "quorate host disk list HOST", and the network between the hosts.';
-const REPLACE_CORRUPT_DISK =
-  'A disk has returned corrupt data. Back up the VMs, find the disk with "quorate host disk list HOST", and replace it.';
+const CHECK_HARDWARE = advice`Check the disks with ${step('show-host-disks', null, 'HOST')}, and the network between the hosts.`;
+const REPLACE_CORRUPT_DISK = advice`A disk has returned corrupt data. Back up the VMs, find the disk with ${step('show-host-disks', null, 'HOST')}, and replace it.`;
 /** The remedies for Ceph's own checks, by Ceph's code. */
-const CEPH_REMEDIES: Readonly<Record<string, string>> = {
-  HOST_NOT_IN_CLUSTER:
-    'Join the host to the cluster again, or power it off and run "quorate storage remove-host HOST".',
+const CEPH_REMEDIES: Readonly<Record<string, Wording>> = {
+  HOST_NOT_IN_CLUSTER: advice`Join the host to the cluster again, or power it off and run ${step('remove-storage-host', null, 'HOST')}.`,
   MON_CLOCK_SKEW: 'Synchronize the clocks of the storage hosts with a time service such as chrony.',
   MON_DISK_LOW: FREE_MONITOR_DISK,
   MON_DISK_CRIT: FREE_MONITOR_DISK,
@@ -37,8 +36,8 @@ const CEPH_REMEDIES: Readonly<Record<string, string>> = {
   OSD_SCRUB_ERRORS: REPLACE_CORRUPT_DISK,
   OSD_TOO_MANY_REPAIRS: REPLACE_CORRUPT_DISK,
   OBJECT_UNFOUND: 'The latest copy of some data is on a disk that is down. Start its host, and do not erase the disk.',
-  PG_BACKFILL_FULL: `Ceph lacks the space to move data. Delete VMs or snapshots, or ${ADD_DISKS}.`,
-  PG_RECOVERY_FULL: `Ceph lacks the space to restore copies. Delete VMs or snapshots, or ${ADD_DISKS}.`,
+  PG_BACKFILL_FULL: advice`Ceph lacks the space to move data. Delete VMs or snapshots, or ${ADD_DISKS}.`,
+  PG_RECOVERY_FULL: advice`Ceph lacks the space to restore copies. Delete VMs or snapshots, or ${ADD_DISKS}.`,
   DAEMON_OLD_VERSION: 'Update all hosts, so that they run the same version of Ceph.',
 };
 const UNKNOWN_CHECK_REMEDY =
@@ -57,16 +56,14 @@ export const replicatedStorageChecks = {
             title: 'The state of the data in replicated storage is unknown.',
             impact: 'VMs can keep running, but Quorate cannot see missing copies or a pool that fills up.',
             evidence: "Ceph's manager does not run, or has no current report from the disks",
-            remedy:
-              'Wait a minute, because a manager restarts automatically. If the problem persists, run "quorate storage repair --restart-daemon mgr.HOST".',
+            remedy: advice`Wait a minute, because a manager restarts automatically. If the problem persists, run ${step('repair-storage', null, '--restart-daemon mgr.HOST')}.`,
           }
         : {
             severity: 'critical',
             title: 'Replicated storage does not respond.',
             impact: "If Ceph's monitors have no quorum, VMs in the pool hang and cannot start. Their data is kept.",
             evidence: 'no storage host has returned the state of Ceph',
-            remedy:
-              'Start the storage hosts, and check the network between them. Two of the three monitors must run. "quorate host list" shows whether the host services work.',
+            remedy: advice`Start the storage hosts, and check the network between them. Two of the three monitors must run. ${step('list-hosts')} shows whether the host services work.`,
           },
   }),
   /** `hosts` have disks that are down. */
@@ -149,7 +146,7 @@ export const replicatedStorageChecks = {
         ? 'If the pool fills up again, all VMs in it hang, and no reserve is left to let them continue.'
         : 'After a failure, Ceph may lack the space to restore three copies. When one disk is full, all VMs in the pool hang.',
       evidence: `the fullest disk is ${first.fullestPercent}% full${first.usedBytes === null ? '' : `; ${formatBytes(first.usedBytes)} used, and ${formatBytes(first.safeBytes)} fit after a failure`}`,
-      remedy: `Delete VMs or snapshots, move VMs to another pool, or ${ADD_DISKS}. With three hosts, each host needs more space.${first.isReserveReleased ? ' Then run "quorate storage repair --restore-reserve".' : ''}`,
+      remedy: advice`Delete VMs or snapshots, move VMs to another pool, or ${ADD_DISKS}. With three hosts, each host needs more space.${first.isReserveReleased ? advice` Then run ${step('repair-storage', null, '--restore-reserve')}.` : ''}`,
     }),
   }),
   STORAGE_FULL: definePublishedCheck<{ readonly isReserveReleased: boolean }>({
@@ -162,8 +159,8 @@ export const replicatedStorageChecks = {
       impact: 'VMs in the pool hang when they write, and cannot start. They continue when space is available.',
       evidence: `a disk has reached its limit${first?.isReserveReleased ? ', and the reserve is used up' : ''}`,
       remedy: first?.isReserveReleased
-        ? `Delete stopped VMs or their snapshots, or ${ADD_DISKS}. With three hosts, each host needs more space.`
-        : `Run "quorate storage repair --release-reserve" to allow writes again. Then immediately stop the VMs that fill the pool, and delete VMs or snapshots, or ${ADD_DISKS}.`,
+        ? advice`Delete stopped VMs or their snapshots, or ${ADD_DISKS}. With three hosts, each host needs more space.`
+        : advice`Run ${step('repair-storage', null, '--release-reserve')} to allow writes again. Then immediately stop the VMs that fill the pool, and delete VMs or snapshots, or ${ADD_DISKS}.`,
     }),
   }),
   STORAGE_DETACHED: definePublishedCheck<{ readonly hosts: readonly string[] }>({
@@ -175,7 +172,7 @@ export const replicatedStorageChecks = {
       title: 'Replicated storage is not attached to the cluster.',
       impact: 'New VMs cannot use it, and Quorate may not notice a failed disk or a pool that fills up.',
       evidence: `Ceph runs on ${formatList(first?.hosts ?? [])}, but the cluster has no record or no storage pool for it`,
-      remedy: 'Run "quorate storage enable --attach". It changes nothing in Ceph.',
+      remedy: advice`Run ${step('enable-storage', null, '--attach')}. It changes nothing in Ceph.`,
     }),
   }),
   STORAGE_LOST: definePublishedCheck<{ readonly pool: string }>({
@@ -187,8 +184,7 @@ export const replicatedStorageChecks = {
       title: 'Replicated storage is lost.',
       impact: 'The VMs in the pool have lost their disks, and new VMs cannot use the pool.',
       evidence: `no host of the cluster has the Ceph files of storage pool ${first?.pool}`,
-      remedy:
-        'If the original storage hosts still exist, add them to the cluster and run "quorate storage enable --attach". Otherwise, run "quorate storage enable" to create the pool again, empty. Then delete its VMs, and restore them with "quorate restore".',
+      remedy: advice`If the original storage hosts still exist, add them to the cluster and run ${step('enable-storage', null, '--attach')}. Otherwise, run ${step('enable-storage')} to create the pool again, empty. Then delete its VMs, and restore them with ${step('restore-vm')}.`,
     }),
   }),
   STORAGE_RELEASE_UNSUPPORTED: definePublishedCheck<{ readonly version: string; readonly notice: string }>({
@@ -200,8 +196,7 @@ export const replicatedStorageChecks = {
       title: 'Replicated storage runs a release of Ceph that has reached its end of life.',
       impact: first?.notice ?? '',
       evidence: `Ceph ${first?.version}`,
-      remedy:
-        'Install the security updates of your distribution, and keep untrusted devices off the network of the hosts. To accept the risk, run "quorate storage repair --accept-unsupported".',
+      remedy: advice`Install the security updates of your distribution, and keep untrusted devices off the network of the hosts. To accept the risk, run ${step('repair-storage', null, '--accept-unsupported')}.`,
     }),
   }),
   /** Only the keys of the daemons can be rotated, so those of the clients are advice. */
@@ -216,7 +211,7 @@ export const replicatedStorageChecks = {
       evidence: `Ceph's ${first?.owners} can use keys of the type aes`,
       remedy:
         first?.owners === 'daemons'
-          ? 'Run "quorate storage repair --rotate-keys". VMs keep running.'
+          ? advice`Run ${step('repair-storage', null, '--rotate-keys')}. VMs keep running.`
           : 'Keep untrusted devices off the network of the hosts. Quorate does not rotate the keys of clients.',
     }),
   }),
@@ -233,7 +228,7 @@ export const replicatedStorageChecks = {
       title: `Ceph reports ${checks.length === 1 ? 'a problem' : `${checks.length} problems`} in replicated storage.`,
       impact: 'The VMs in the pool may be slow, or their data may be less safe than it should be.',
       evidence: formatList(checks.map(({ code, message }) => `${code} (${message.slice(0, 200)})`)),
-      remedy: [...new Set(checks.map(({ code }) => CEPH_REMEDIES[code] ?? UNKNOWN_CHECK_REMEDY))].join(' '),
+      remedy: joinAdvice([...new Set(checks.map(({ code }) => CEPH_REMEDIES[code] ?? UNKNOWN_CHECK_REMEDY))]),
     }),
   }),
   STORAGE_DISK_SLOW: definePublishedCheck<StorageDisk>({
@@ -245,7 +240,7 @@ export const replicatedStorageChecks = {
       title: 'A disk of replicated storage is very slow.',
       impact: 'Every write waits for all of its copies, so one slow disk slows down all VMs.',
       evidence: `OSD ${first?.osd} (${first?.disk} on ${first?.host})`,
-      remedy: `Check the disk with "quorate host disk list ${first?.host}". If it stays slow, run "quorate storage replace-disk ${first?.osd}".`,
+      remedy: advice`Check the disk with ${step('show-host-disks', first?.host)}. If it stays slow, run ${step('replace-disk', first?.osd)}.`,
     }),
   }),
   /** `name` is a phrase such as "the link between n1 and n2". `disk` is null for a link or a whole host. */
@@ -272,26 +267,26 @@ export type ReplicatedStorageFacts = PublishedFactsOf<typeof replicatedStorageCh
 const describeDownHosts = (hosts: readonly string[]): string =>
   hosts.length === 0 ? 'all disks are up' : `disks are down on ${formatList(hosts)}`;
 
-const describeHealing = ({ hosts, isPlanned, canHeal }: DegradedData): string => {
+const describeHealing = ({ hosts, isPlanned, canHeal }: DegradedData): Wording => {
   if (isPlanned) return 'Finish the maintenance. Ceph then updates the copies on the host automatically.';
   if (!canHeal)
-    return `Three copies require working disks on three hosts. Repair ${hosts.length > 0 ? formatList(hosts) : 'the missing host'}, or ${ADD_DISKS} on another host. Ceph then restores the copies automatically.`;
+    return advice`Three copies require working disks on three hosts. Repair ${hosts.length > 0 ? formatList(hosts) : 'the missing host'}, or ${ADD_DISKS} on another host. Ceph then restores the copies automatically.`;
   const delay = hosts.length > 0 ? ', after it has waited some minutes for the disks to return' : '';
-  return `Ceph restores the copies automatically${delay}. Keep the other hosts running. "quorate storage status" shows the progress.`;
+  return advice`Ceph restores the copies automatically${delay}. Keep the other hosts running. ${step('show-storage')} shows the progress.`;
 };
 
-const describeDiskRepair = (disks: readonly DownDisk[]): string => {
+const describeDiskRepair = (disks: readonly DownDisk[]): Wording => {
   const disk = disks.find(({ isOnline }) => isOnline);
   return disk === undefined
     ? describeHostRepair(disks[0]?.host)
-    : `Host ${disk.host} is running, so check its storage network, and try "quorate storage repair --restart-daemon osd.${disk.osd}". Then check the disk with "quorate host disk list ${disk.host}". Only if the disk has failed, connect a new one and run "quorate storage replace-disk ${disk.osd}".`;
+    : advice`Host ${disk.host} is running, so check its storage network, and try ${step('repair-storage', null, `--restart-daemon osd.${disk.osd}`)}. Then check the disk with ${step('show-host-disks', disk.host)}. Only if the disk has failed, connect a new one and run ${step('replace-disk', disk.osd)}.`;
 };
 
-const describeMonitorRepair = (down: string | undefined, offline: string | undefined): string => {
+const describeMonitorRepair = (down: string | undefined, offline: string | undefined): Wording => {
   if (offline !== undefined) return describeHostRepair(offline);
-  if (down === undefined) return `Three monitors require three storage hosts, so ${ADD_DISKS} on another host.`;
-  return `Host ${down} is running, so check its storage network, its clock and the free space on its system disk. Then try "quorate storage repair --restart-daemon mon.${down}".`;
+  if (down === undefined) return advice`Three monitors require three storage hosts, so ${ADD_DISKS} on another host.`;
+  return advice`Host ${down} is running, so check its storage network, its clock and the free space on its system disk. Then try ${step('repair-storage', null, `--restart-daemon mon.${down}`)}.`;
 };
 
-const describeHostRepair = (host = 'HOST'): string =>
-  `Check the power and the network of ${host}. ${describeReplacement(host)}`;
+const describeHostRepair = (host?: string): Wording =>
+  advice`Check the power and the network of ${host ?? 'the host'}. ${describeReplacement(host)}`;

@@ -8,6 +8,7 @@ import {
   HOLD_EFFECTS,
   listReviewWarnings,
 } from '../../cluster-restore/restore/review-text';
+import { advice, step } from '../../steps/advice';
 import { defineCheck } from '../declaration';
 import { formatTimeAgo } from '../format-time';
 import type { SuspensionReason } from '../health-view';
@@ -50,8 +51,8 @@ export const restoreChecks = {
           : 'No data has been replaced yet. When the operation is committed, the current data will be archived, including any writes made in the meantime. No other restore can start until this one finishes.',
         evidence: `${name ?? 'undo'} (ID ${id}), requested on ${coordinator} ${formatTimeAgo(agoMs)}; phase on this host: ${phase}`,
         remedy: isCommitted
-          ? 'Check "quorate cluster restore status" or the Backups page, and start any hosts that are down.'
-          : `Check "quorate cluster restore status" or the Backups page. The operation continues automatically when a majority of voters is up. To abort it, run "quorate cluster restore undo --abort ${id}".`,
+          ? advice`Check ${step('show-cluster-restore')}, and start any hosts that are down.`
+          : advice`Check ${step('show-cluster-restore')}. The operation continues automatically when a majority of voters is up. To abort it, run ${step('abort-cluster-restore', id)}.`,
       };
     },
   }),
@@ -98,8 +99,7 @@ export const restoreChecks = {
       title: 'This cluster may be a clone, so jobs, schedules, alerts and S3 uploads are suspended.',
       impact: `${REASON_MESSAGES[reason]}. If both were active, they would run the same jobs, send the same requests and delete each other's backups.`,
       evidence: `${message}, ${formatTimeAgo(agoMs)}; suspended: ${formatCount(jobs, 'job')}, ${formatCount(schedules, 'schedule')}, monitoring pings and object store uploads`,
-      remedy:
-        'If this cluster replaces the original, make sure that the original is permanently shut down. Then run "quorate cluster take-over", or use the banner in the dashboard. If this cluster is only a test copy, no action is needed.',
+      remedy: advice`If this cluster replaces the original, make sure that the original is permanently shut down. Then run ${step('take-over')}, or use the banner in the dashboard. If this cluster is only a test copy, no action is needed.`,
     }),
   }),
   BACKUP_LOCATION_CONFLICT: defineCheck<{ readonly message: string; readonly agoMs: number }>({
@@ -113,8 +113,7 @@ export const restoreChecks = {
       impact:
         'Both clusters run the same jobs and use the same backup location. This cluster has stopped uploading and deleting backups in that location.',
       evidence: `${message}; detected ${formatTimeAgo(agoMs)}`,
-      remedy:
-        'Shut down the clone, or join its hosts to this cluster. Then run "quorate cluster take-over" on this cluster. Uploads resume in a new folder, and the backups in the old folder are kept.',
+      remedy: advice`Shut down the clone, or join its hosts to this cluster. Then run ${step('take-over')} on this cluster. Uploads resume in a new folder, and the backups in the old folder are kept.`,
     }),
   }),
 };

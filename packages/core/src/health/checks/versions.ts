@@ -2,6 +2,7 @@
 
 import { blocksUpgrade, isRecommendedEtcd } from '../../cluster/etcd-change';
 import recommendedEtcd from '../../cluster/recommended-etcd.json' with { type: 'json' };
+import { advice, step } from '../../steps/advice';
 import { compareNatural } from '../../text/natural-order';
 import { defineCheck } from '../declaration';
 import { formatList } from '../format-list';
@@ -95,7 +96,7 @@ export const versionChecks = {
       impact:
         'Quorate restarts on one host at a time, and the hosts run different versions until the upgrade finishes.',
       evidence: `the target is Quorate ${version} with the installed etcd`,
-      remedy: 'No action is needed. Run "quorate task show host.upgrade" to see the progress.',
+      remedy: advice`No action is needed. Run ${step('show-task', 'host.upgrade')} to see the progress.`,
     }),
   }),
   /** `defects` lists the `versions` with known bugs. */

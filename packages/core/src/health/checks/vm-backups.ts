@@ -1,8 +1,9 @@
 // The health checks about VM backups and their repositories.
 
+import { advice, step } from '../../steps/advice';
 import { formatTime } from '../../text/format';
 import { definePublishedCheck } from '../declaration';
-import { countVms, describeFirst, shorten, toVmArgument } from '../format-list';
+import { countVms, describeFirst, shorten, stepForVms } from '../format-list';
 
 export const vmBackupChecks = {
   VM_BACKUP_REPOSITORY_CORRUPT: definePublishedCheck<{
@@ -26,8 +27,7 @@ export const vmBackupChecks = {
           const named = describeFirst(backups, (backup) => `backup ${backup.id} of ${backup.vm}`);
           return `repository ${id} in ${location} (${named || 'no backup is known to be affected'})`;
         }),
-        remedy:
-          'Check the storage, and back up the VMs again. Delete the backups that "quorate backup list" still shows as corrupt. The check passes after the next daily check, or after "quorate backup repository check ID".',
+        remedy: advice`Check the storage, and back up the VMs again. Delete the backups that ${step('show-vm-backups')} still shows as corrupt. The check passes after the next daily check, or after ${step('check-backup-repository', null, 'ID')}.`,
       };
     },
   }),
@@ -49,8 +49,8 @@ export const vmBackupChecks = {
           : `repository ${entry.id} in ${entry.location} has not been checked for two days`,
       ),
       remedy: entries.some((entry) => 'replica' in entry)
-        ? 'Run "apt install restic" on every control plane host, or trust a host that has restic with "quorate host set --trust NAME".'
-        : 'Run "quorate job list --kind vm.backup-scrub" to see whether the jobs fail or wait, and make the destination reachable. If the destination no longer exists, delete its backups from the list.',
+        ? advice`Run "apt install restic" on every control plane host, or trust a host that has restic with ${step('trust-host', null, 'NAME')}.`
+        : advice`Run ${step('list-jobs', null, '--kind vm.backup-scrub')} to see whether the jobs fail or wait, and make the destination reachable. If the destination no longer exists, delete its backups from the list.`,
     }),
   }),
   SITE_BACKUP_INCOMPLETE: definePublishedCheck<{ readonly kind: 'file' | 'image'; readonly name: string }>({
@@ -63,8 +63,7 @@ export const vmBackupChecks = {
       impact:
         'A file or image has not been uploaded for more than an hour, so it would not survive the loss of all hosts.',
       evidence: describeFirst(missing, ({ kind, name }) => `${kind} ${name}`),
-      remedy:
-        'Run "quorate cluster site upload" to retry the upload and see its errors. After the loss of all hosts, run "quorate cluster site restore" first.',
+      remedy: advice`Run "quorate cluster site upload" to retry the upload and see its errors. After the loss of all hosts, run ${step('restore-site')} first.`,
     }),
   }),
   VM_BACKUP_FAILED: definePublishedCheck<{ readonly vm: string; readonly reason: string }>({
@@ -77,7 +76,7 @@ export const vmBackupChecks = {
       impact:
         'The latest backup of the VM failed or did not pass verification, so recent changes to its disks may not be recoverable.',
       evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
-      remedy: `Fix the cause, and run "quorate backup create ${toVmArgument(vms)}". The check passes after the next successful backup of the VM. After a failed verification, that backup must be verified.`,
+      remedy: advice`Fix the cause, and run ${stepForVms('back-up-vm', vms)}. The check passes after the next successful backup of the VM. After a failed verification, that backup must be verified.`,
     }),
   }),
   /** `dueAtMs` is the first time of the schedule since which the VM has not been backed up. */
@@ -100,8 +99,8 @@ export const vmBackupChecks = {
           `${vm} was due at ${formatTime(dueAtMs)} (${'policy' in source ? `policy ${source.policy}` : `schedule ${source.schedule}`}${isPaused ? ', which is paused' : ''})`,
       ),
       remedy: vms.every(({ isPaused }) => isPaused)
-        ? `Resume the policy or the schedule. If the VM needs no backups, run "quorate vm set ${toVmArgument(vms)} --no-needs-backup".`
-        : `Run "quorate job list --kind vm.backup" to see whether the jobs fail or wait. To back up the VM now, run "quorate backup create ${toVmArgument(vms)}".`,
+        ? advice`Resume the policy or the schedule. If the VM needs no backups, run ${stepForVms('edit-vm', vms, '--no-needs-backup')}.`
+        : advice`Run ${step('list-jobs', null, '--kind vm.backup')} to see whether the jobs fail or wait. To back up the VM now, run ${stepForVms('back-up-vm', vms)}.`,
     }),
   }),
   VM_BACKUP_SAME_LOCATION: definePublishedCheck<{ readonly vm: string }>({
@@ -113,7 +112,7 @@ export const vmBackupChecks = {
       title: `${countVms(vms, 'has', 'have')} no backup on separate storage.`,
       impact: 'The loss of one host or one storage pool would destroy both the disks and all recent backups.',
       evidence: describeFirst(vms, ({ vm }) => `the backups of ${vm} are stored with its disks`),
-      remedy: `Configure an object store, trust another host with "quorate host set --trust NAME", or back up to a shared pool that holds none of the disks. Then run "quorate backup create ${toVmArgument(vms)}".`,
+      remedy: advice`Configure an object store, trust another host with ${step('trust-host', null, 'NAME')}, or back up to a shared pool that holds none of the disks. Then run ${stepForVms('back-up-vm', vms)}.`,
     }),
   }),
   /** `nodes` have the repository's directory, and are not trusted. */
@@ -134,8 +133,7 @@ export const vmBackupChecks = {
         ({ id, pool, nodes }) =>
           `repository ${id} in storage pool ${pool} (${describeFirst(nodes, (n) => `host ${n}`)})`,
       ),
-      remedy:
-        'If the host may read and delete all backups, run "quorate host set --trust NAME". Otherwise, restrict a shared pool to trusted hosts with "quorate storage set POOL --node NAME", and export its directory only to them. Alternatively, back up to the object store or a trusted host, copy the existing backups there with "quorate backup copy ID", and delete the originals. This check then clears when their recovery period has ended.',
+      remedy: advice`If the host may read and delete all backups, run ${step('trust-host', null, 'NAME')}. Otherwise, restrict a shared pool to trusted hosts with ${step('edit-pool', null, 'POOL --node NAME')}, and export its directory only to them. Alternatively, back up to the object store or a trusted host, copy the existing backups there with ${step('copy-vm-backup', null, 'ID')}, and delete the originals. This check then clears when their recovery period has ended.`,
     }),
   }),
 };

@@ -1,9 +1,10 @@
 // The health checks about VMs, their nodes and high availability.
 
+import { advice, step } from '../../steps/advice';
 import { pluralize } from '../../text/format';
 import { HA_STATE_TEXTS } from '../../text/ha-states';
 import { defineCheck, definePublishedCheck } from '../declaration';
-import { countVms, describeFirst, shorten, toVmArgument } from '../format-list';
+import { countVms, describeFirst, shorten, stepForVms } from '../format-list';
 
 /** The VM states that need an operator, with their descriptions. */
 export const FAILED_VM_STATES = {
@@ -43,7 +44,7 @@ export const vmChecks = {
       impact:
         'A VM that crashed, had a kernel panic, was paused by full or failing storage, or exists on no host stays down until an operator acts.',
       evidence: describeFirst(vms, ({ vm, node, state }) => `${vm} on ${node} ${FAILED_VM_STATES[state]}`),
-      remedy: `Find the cause with "quorate vm show ${toVmArgument(vms)}" and "quorate vm logs ${toVmArgument(vms)}". Then start a crashed VM, reset a panicked VM, or fix the storage and resume a paused VM. Delete a missing VM, and restore it from a backup if you need it. To leave the VM off, run "quorate vm stop --force ${toVmArgument(vms)}".`,
+      remedy: advice`Find the cause with ${stepForVms('show-vm', vms)} and ${stepForVms('show-vm-logs', vms)}. Then start a crashed VM, reset a panicked VM, or fix the storage and resume a paused VM. Delete a missing VM, and restore it from a backup if you need it. To leave the VM off, run ${stepForVms('power-off-vm', vms)}.`,
     }),
   }),
   VM_CHANGE_FAILING: definePublishedCheck<{
@@ -59,7 +60,7 @@ export const vmChecks = {
       title: `${countVms(vms, 'keeps', 'keep')} failing to start, stop or apply an edit.`,
       impact: 'The host could not apply the latest change of the VM. Quorate retries the change about once a minute.',
       evidence: describeFirst(vms, ({ vm, action, reason }) => `${vm} failed to ${action}: ${shorten(reason)}`),
-      remedy: `Fix the cause that "quorate vm show ${toVmArgument(vms)}" reports. To give up on a start, run "quorate vm stop --force ${toVmArgument(vms)}".`,
+      remedy: advice`Fix the cause that ${stepForVms('show-vm', vms)} reports. To give up on a start, run ${stepForVms('power-off-vm', vms)}.`,
     }),
   }),
   VM_RESTORE_STALLED: definePublishedCheck<{ readonly vm: string; readonly reason: string }>({
@@ -71,7 +72,7 @@ export const vmChecks = {
       title: `${countVms(vms, 'is', 'are')} waiting for data from a backup.`,
       impact: 'An instant restore cannot continue. A guest stops responding when it reads data that is not copied yet.',
       evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
-      remedy: `Fix the cause that "quorate vm show ${toVmArgument(vms)}" reports. If the backup is corrupt, restore another backup.`,
+      remedy: advice`Fix the cause that ${stepForVms('show-vm', vms)} reports. If the backup is corrupt, restore another backup.`,
     }),
   }),
   /** `oldHost` is set if the failover waits for the guest on that host to stop. `reason` then includes the next step. */
@@ -91,7 +92,7 @@ export const vmChecks = {
       evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
       remedy:
         vms.find(({ oldHost }) => oldHost !== undefined)?.reason ??
-        `If no host can run the VM, repair or add a host, or stop other VMs. Otherwise, fix the cause that "quorate vm show ${toVmArgument(vms)}" reports. The VM then starts automatically. After repeated crashes or an interrupted revert, run "quorate vm start ${toVmArgument(vms)}".`,
+        advice`If no host can run the VM, repair or add a host, or stop other VMs. Otherwise, fix the cause that ${stepForVms('show-vm', vms)} reports. The VM then starts automatically. After repeated crashes or an interrupted revert, run ${stepForVms('start-vm', vms)}.`,
     }),
   }),
   /** `vms` are the HA VMs that no other node could run if `node` failed. */
@@ -163,8 +164,7 @@ export const vmChecks = {
       title: holds[0]?.isActive ? 'High availability is suspended.' : 'High availability is being suspended.',
       impact: HA_STATE_TEXTS[holds[0]?.isActive ? 'suspended' : 'suspending'],
       evidence: describeFirst(holds, ({ reason, by }) => `${by}: ${reason}`),
-      remedy:
-        'Run "quorate cluster ha" to see the hosts. When the work is finished, run "quorate cluster ha --resume".',
+      remedy: advice`Run ${step('show-ha')} to see the hosts. When the work is finished, run ${step('resume-ha')}.`,
     }),
   }),
   /** `blocksAllVms` means that the node has not reported its VMs since a cluster restore. */
@@ -183,8 +183,7 @@ export const vmChecks = {
         ? 'The cluster was restored or recovered, and a host may still run any HA VM under a suspension of HA. No HA VM can start or fail over.'
         : 'A disarmed host may still be running its HA VMs, so those VMs do not fail over.',
       evidence: describeFirst(nodes, ({ node, isAlive }) => `${node} is ${isAlive ? 'connected' : 'unreachable'}`),
-      remedy:
-        'Reconnect the host, which then re-arms automatically. Otherwise, power off its host and run "quorate host confirm-off NODE".',
+      remedy: advice`Reconnect the host, which then re-arms automatically. Otherwise, power off its host and run ${step('confirm-host-off', null, 'NODE')}.`,
     }),
   }),
   VM_UNMANAGED: definePublishedCheck<{ readonly node: string; readonly count: number }>({
@@ -197,8 +196,7 @@ export const vmChecks = {
       impact:
         "The cluster does not adopt these VMs automatically, for example because it has not signed them. They use the host's resources, but belong to no project and have no backups. A VM that ran during a restore keeps its last security groups, but may not reach other hosts in an overlay network, and is blocked if another VM gets its address. Other unmanaged VMs have no overlay network.",
       evidence: describeFirst(nodes, ({ node, count }) => `${node}: ${pluralize(count, 'VM')}`),
-      remedy:
-        'Run "quorate vm list --unmanaged", and adopt or discard each VM. If you do not know where a VM came from, check whether its host is compromised.',
+      remedy: advice`Run ${step('list-vms', null, '--unmanaged')}, and adopt or discard each VM. If you do not know where a VM came from, check whether its host is compromised.`,
     }),
   }),
   /** `used` and `limit` are formatted amounts, such as "64 GiB". */
@@ -214,7 +212,7 @@ export const vmChecks = {
         quotas,
         ({ project, quota, used, limit }) => `${project} (${quota}: ${used} of ${limit})`,
       ),
-      remedy: 'Delete or downsize VMs of the project, or raise the quota with "quorate project set NAME".',
+      remedy: advice`Delete or downsize VMs of the project, or raise the quota with ${step('edit-project', null, 'NAME')}.`,
     }),
   }),
   /** Lists only the VMs that no other check lists. */
@@ -227,7 +225,7 @@ export const vmChecks = {
       title: `${countVms(vms, 'is', 'are')} ${vms.every(({ state }) => state === 'stalled') ? 'stalled' : 'unavailable'}.`,
       impact: 'A VM that should be running has not started yet, waits for its disks, or does not respond.',
       evidence: describeFirst(vms, ({ vm, host, state }) => `${vm} on ${host} is ${state}`),
-      remedy: `Run "quorate vm show ${toVmArgument(vms)}" for the reason, and check the VM's storage pool.`,
+      remedy: advice`Run ${stepForVms('show-vm', vms)} for the reason, and check the VM's storage pool.`,
     }),
   }),
 };

@@ -1,6 +1,7 @@
 /** The edits of a host's network configuration that the CLI, the dashboard and "Connect VMs to the LAN" share. */
 
 import { AppError } from '../../errors/app-error';
+import { advice, step } from '../../steps/advice';
 import { isIpv6 } from '../../text/ip-ranges';
 import { describeIssue } from '../../text/validation';
 import { pickBondOptions } from './bond';
@@ -30,7 +31,7 @@ export const getInterfaceSettings = ({ config, links }: Host, name: string): Hos
   if (link === undefined)
     throw new AppError('NOT_FOUND', {
       message: `the host has no interface ${name}`,
-      hint: 'Run "quorate host network show HOST" to list its interfaces.',
+      hint: advice`Run ${step('show-host-network', null, 'HOST')} to list its interfaces.`,
     });
   const { data, error } = HostInterfaceSchema.safeParse(describeLink(link, links));
   if (data !== undefined) return data;
@@ -77,7 +78,7 @@ export const removeInterface = (config: HostNetworkConfig, name: string): HostNe
   if (removed === undefined)
     throw new AppError('NOT_FOUND', {
       message: `Quorate does not manage an interface ${name} on this host`,
-      hint: 'Run "quorate host network show HOST" to list the managed interfaces.',
+      hint: advice`Run ${step('show-host-network', null, 'HOST')} to list the managed interfaces.`,
     });
   const interfaces = config.interfaces
     .filter((entry) => entry !== removed)

@@ -1,6 +1,8 @@
 /** Plans a network change of one host: its preview, and the probes that must pass. */
+
 import * as z from 'zod';
 import { AppError } from '../../errors/app-error';
+import { advice, step } from '../../steps/advice';
 import { cidrContains, LINK_LOCAL_CIDR } from '../../text/ip-ranges';
 import { pickBondOptions } from './bond';
 import {
@@ -172,7 +174,7 @@ const requireStorageAddress = (config: HostNetworkConfig, input: PlanInput): voi
     message,
     hint: network
       ? `Give the host another address in the storage network ${network}.`
-      : `Keep the address on any interface. To change it, first run "quorate host maintenance --vms-only ${self.name}", and wait until "quorate storage status" is healthy.`,
+      : advice`Keep the address on any interface. To change it, first run ${step('drain-host', self.name)}, and wait until ${step('show-storage')} is healthy.`,
     data: { problems: [message] },
   });
 };

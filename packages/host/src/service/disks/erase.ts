@@ -1,7 +1,9 @@
 /** The only code that erases a disk on which the host service has no file system. */
+
 import { open } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { DiskSelection, DiskUse, OldStorageKind } from '@quorate/core/hosts/disks';
+import { advice, step } from '@quorate/core/steps/advice';
 import { requireNoBackupsOn } from './backups';
 import { type BlockDisk, getDevicePaths } from './block-devices';
 import { type ClaimedDisk, claimDisk, findOtherUses, type OwnedStorage } from './inspect';
@@ -89,7 +91,7 @@ export const findDisk = (disks: readonly BlockDisk[], id: string): BlockDisk => 
   if (disk !== undefined) return disk;
   throw new AppError('NOT_FOUND', {
     message: `the host has no disk with the ID ${id}`,
-    hint: 'Run "quorate host disk list" to list the disks.',
+    hint: advice`Run ${step('show-host-disks')} to list the disks.`,
   });
 };
 

@@ -1,8 +1,10 @@
 /** Creates and deletes the file systems of local pools, and replaces the disks of their mirrors. */
+
 import { randomUUID } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type DiskCallInput, getMountPoint } from '@quorate/core/hosts/disks';
+import { advice, step } from '@quorate/core/steps/advice';
 import { formatBytes } from '@quorate/core/text/format';
 import { BASE_NAME } from '@quorate/core/vms/image-header';
 import { pathExists } from '@quorate/kit/atomic-file';
@@ -46,7 +48,7 @@ export const createLocalPool = async (
   if (existing !== undefined)
     throw new AppError('CONFLICT', {
       message: `the host already has ${existing.isComplete ? 'a' : 'an incomplete'} file system for storage pool ${pool}`,
-      hint: 'Choose another name, or delete the file system with "quorate host disk delete-pool".',
+      hint: advice`Choose another name, or delete the file system with ${step('delete-host-pool')}.`,
     });
   const kind = selections.length > 1 ? 'mirror' : 'disk';
   await requirePackages('xfsprogs', ...(kind === 'mirror' ? (['mdadm'] as const) : []));

@@ -14,6 +14,7 @@ import {
 } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatTokenId, TOKEN_ID_BYTES } from '@quorate/core/join/token';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Clock } from '@quorate/kit/clock';
 import type { Actor, ActorMutationContext } from '../../../platform/rpc/actor';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
@@ -121,7 +122,7 @@ export const createApiTokensService = (deps: ApiTokensDeps) => {
         if (!stored || !canSeeToken(view, stored.value, actor))
           throw new AppError('NOT_FOUND', {
             message: `no API token has the ID ${id}`,
-            hint: 'Specify the ID of the token, not its name. "quorate token list" shows the IDs.',
+            hint: advice`Specify the ID of the token, not its name. ${step('list-tokens')} shows the IDs.`,
             data: { id },
           });
         if (stored.value.revokedAtMs !== null) return toApiToken(stored.value);

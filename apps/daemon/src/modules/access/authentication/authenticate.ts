@@ -9,6 +9,7 @@ import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { parseStoredSecret } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Clock } from '@quorate/kit/clock';
 import { randomHex } from '@quorate/kit/ids';
 import { type Actor, LOCAL_ADMINISTRATOR, type Origin, type UnconfirmedAccess } from '../../../platform/rpc/actor';
@@ -378,7 +379,7 @@ const sessionExpiredError = (message: string, reason: string): AppError =>
 const suspendedTokenError = (): AppError =>
   new AppError('CLUSTER_ON_HOLD', {
     message: 'this API token is suspended, because it was restored from a backup and may have been revoked since',
-    hint: 'Sign in as an administrator or use root on a replica, and run "quorate cluster restore accept".',
+    hint: advice`Sign in as an administrator or use root on a replica, and run ${step('accept-cluster-restore')}.`,
   });
 const sessionEndedError = (): AppError =>
   sessionExpiredError('the session has expired or was signed out', 'session-ended');

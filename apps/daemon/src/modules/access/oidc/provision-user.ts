@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Role } from '@quorate/core/access/role';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
+import { step } from '@quorate/core/steps/advice';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
@@ -70,7 +71,7 @@ export const provisionUser = async (
       logRejection(deps.logger, {
         reason: 'the user is disabled',
         received: { subject, user },
-        hint: `Enable the user with "quorate user set ${user} --enable".`,
+        hint: `Enable the user with ${step('edit-user', user, '--enable')}.`,
       });
       throw new AppError('OIDC_REFUSED', { message: 'this account is disabled in Quorate' });
     }

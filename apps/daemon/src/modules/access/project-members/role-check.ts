@@ -3,6 +3,7 @@
 import { getGrantedRole, type RoleHolder } from '@quorate/core/access/project-access';
 import { MAX_PROJECT_ROLES } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { ProjectMembersStore } from '../definitions/group';
 
 /**
@@ -34,7 +35,7 @@ export const requireProject = async (
   if (await store.hasProject(project, signal)) return;
   throw new AppError('NOT_FOUND', {
     message: `project ${project} does not exist`,
-    hint: `Create it with "quorate project create ${project}".`,
+    hint: advice`Create it with ${step('create-project', project)}.`,
     data: { project },
   });
 };

@@ -1,9 +1,11 @@
 /** Lists, grants and revokes the roles that users, OIDC groups and API tokens have in a project. */
+
 import { getGrantedRole, hasProjectRole } from '@quorate/core/access/project-access';
 import type { ProjectRole, ProjectRoles } from '@quorate/core/access/role';
 import type { ProjectMember, RevokeProjectRoleInput } from '@quorate/core/api/project-members';
 import type { WriteConditions } from '@quorate/core/api/write-conditions';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Clock } from '@quorate/kit/clock';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
@@ -53,7 +55,7 @@ export const createProjectMembersService = (deps: Deps) => ({
     if (role === null && previous === null && !idempotency.isRetry)
       throw new AppError('NOT_FOUND', {
         message: `${kind} ${name} was not granted a role in project ${project}`,
-        hint: `Run "quorate project show --members ${project}". Access can also come from an OIDC group or a cluster role.`,
+        hint: advice`Run ${step('show-project-members', project)}. Access can also come from an OIDC group or a cluster role.`,
       });
     return previous;
   },
@@ -115,7 +117,7 @@ const requireUsableByToken = async (
   if (token === undefined || getApiTokenState(view, token, clock.now()) !== 'active')
     throw new AppError('NOT_FOUND', {
       message: 'no active API token has this ID',
-      hint: 'Run "quorate token list" to see the IDs.',
+      hint: advice`Run ${step('list-tokens')} to see the IDs.`,
     });
   const granted = { ...token, projectRoles: { [project]: role } };
   if (hasProjectRole(getTokenRoles(view, granted, getAncestorTokens(view, token) ?? []), project, role)) return;

@@ -2,10 +2,12 @@
  * Lets users change their own password and two-factor authentication. These changes require the current password, and
  * wrong passwords are throttled like failed sign-ins.
  */
+
 import { normalizePassword } from '@quorate/core/access/password';
 import { formatGroups } from '@quorate/core/access/secret';
 import { AppError } from '@quorate/core/errors/app-error';
 import { encodeBase32 } from '@quorate/core/join/base32';
+import { advice, step } from '@quorate/core/steps/advice';
 import { chunkText } from '@quorate/core/text/strings';
 import type { Clock } from '@quorate/kit/clock';
 import { Secret, TOTP } from 'otpauth';
@@ -134,7 +136,7 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
       if (credentials.twoFactor !== null)
         throw new AppError('CONFLICT', {
           message: 'two-factor authentication is already enabled',
-          hint: 'To get new recovery codes, run "quorate account 2fa --recovery-codes". To use another authenticator app, run "quorate account 2fa --disable" first.',
+          hint: advice`To get new recovery codes, run ${step('edit-two-factor', null, '--recovery-codes')}. To use another authenticator app, run ${step('edit-two-factor', null, '--disable')} first.`,
         });
       return {
         ...credentials,
@@ -166,7 +168,7 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
       if (pending === null && credentials.twoFactor !== null)
         throw new AppError('CONFLICT', {
           message: 'two-factor authentication is already enabled, and its recovery codes cannot be shown again',
-          hint: 'Generate new recovery codes on the Account page, or with "quorate account 2fa --recovery-codes".',
+          hint: advice`Generate new recovery codes with ${step('edit-two-factor', null, '--recovery-codes')}.`,
         });
       if (pending === null || nowMs - pending.atMs > CONFIRM_WITHIN_MS)
         throw new AppError('CONFLICT', {
@@ -175,8 +177,8 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
       const base32 = requireKey(deps.key)
         .cipher.decrypt(pending.ciphertext, totpEncryptionContext(id))
         .toString('utf8');
-      const step = checkTotp(base32, input.code, { nowMs, lastStep: 0 });
-      if (step === null)
+      const totpStep = checkTotp(base32, input.code, { nowMs, lastStep: 0 });
+      if (totpStep === null)
         throw new AppError('TWO_FACTOR_INVALID', {
           message: 'the authentication code does not match the new TOTP secret',
           hint: 'Wait for the next six-digit code, and check the clock on your phone.',
@@ -184,7 +186,7 @@ const createTwoFactorMethods = (deps: AccountDeps) => ({
       return {
         ...credentials,
         pending: null,
-        twoFactor: { ciphertext: pending.ciphertext, confirmedAtMs: nowMs, lastStep: step, recovery },
+        twoFactor: { ciphertext: pending.ciphertext, confirmedAtMs: nowMs, lastStep: totpStep, recovery },
       };
     });
     return { recoveryCodes };

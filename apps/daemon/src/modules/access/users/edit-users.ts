@@ -2,9 +2,11 @@
  * Creates, updates and deletes users. Each change is one transaction that also updates the list of administrators if
  * necessary, which guarantees that the last administrator cannot be removed.
  */
+
 import { formatProjectRoles } from '@quorate/core/access/project-access';
 import type { CreateUserInput, UpdateUserInput, User } from '@quorate/core/api/access';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Clock } from '@quorate/kit/clock';
 import type { ActorMutationContext } from '../../../platform/rpc/actor';
 import type { Stored } from '../../../platform/store/records';
@@ -89,7 +91,7 @@ export const createUser = async (
     if (existing)
       throw new AppError('USER_NAME_TAKEN', {
         message: `user ${input.userName} already exists`,
-        hint: `Choose a different name. To reset the password of the existing user, run "quorate user reset-password ${input.userName}".`,
+        hint: advice`Choose a different name. To reset the password of the existing user, run ${step('reset-password', input.userName)}.`,
       });
     return RETRY;
   });

@@ -1,6 +1,7 @@
 // The two ACME loops of every replica: one applies the stored records to this replica, and one runs the orders.
 
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { keys } from '../../../platform/store/keys';
@@ -129,11 +130,11 @@ export const createAcmeLoops = (
 const unreadableSettingsError = (): AppError =>
   new AppError('RECORD_UNREADABLE', {
     message: 'the stored ACME settings are unreadable',
-    hint: 'Save the settings again with "quorate cluster certificate acme".',
+    hint: advice`Save the settings again with ${step('set-up-acme')}.`,
   });
 
 const unreadableUploadError = (): AppError =>
   new AppError('RECORD_UNREADABLE', {
     message: 'the uploaded certificate is unreadable',
-    hint: 'Upload it again with "quorate cluster certificate upload".',
+    hint: advice`Upload it again with ${step('upload-certificate')}.`,
   });

@@ -3,6 +3,7 @@
 import { type AcmeStateRecord, planNextOrderMs } from '@quorate/core/acme/records';
 import { ACME_CERTIFICATE_NAME, type AcmeStatus, type SetAcmeInput } from '@quorate/core/api/acme';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { requireConditions, toEtag } from '../../../platform/store/write-conditions';
 import type { AcmeClient } from './certbot';
@@ -136,5 +137,5 @@ const toStatus = ({ config, state, isOrdering }: StoredAcme, { clock, gate }: Ac
 const notConfiguredError = (): AppError =>
   new AppError('NOT_FOUND', {
     message: 'ACME is not configured',
-    hint: 'Configure it with "quorate cluster certificate acme".',
+    hint: advice`Configure it with ${step('set-up-acme')}.`,
   });

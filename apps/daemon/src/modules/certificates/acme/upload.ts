@@ -3,6 +3,7 @@
 import { ACME_CERTIFICATE_NAME } from '@quorate/core/api/acme';
 import type { CertificateUpload, UploadedCertificate } from '@quorate/core/api/certificates';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { describeChain } from '@quorate/pki/describe-certificates';
 import type { ServiceContext } from '../../../platform/context';
 import type { Parsing } from '../../../platform/parsing/service';
@@ -65,7 +66,7 @@ export const createUploadService = (
       if (isDeleted || idempotency.isRetry) return toStatus(null);
       throw new AppError('NOT_FOUND', {
         message: 'no certificate is uploaded',
-        hint: 'To delete an ACME certificate, run "quorate cluster certificate delete --acme".',
+        hint: advice`To delete an ACME certificate, run ${step('delete-certificate', null, '--acme')}.`,
       });
     },
   };

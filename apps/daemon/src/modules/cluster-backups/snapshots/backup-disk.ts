@@ -5,6 +5,7 @@
 
 import { join, sep } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { findMountPoint } from '@quorate/host/disk';
 import { isolateDirectory } from '@quorate/kit/isolated-directories';
 import { rm, stat } from '@quorate/kit/isolated-fs';
@@ -47,9 +48,7 @@ export const checkBackupDisk = async (
   if (disk !== null && isInside(disk, mountPoint) && !(await consumeAcceptFile(dir))) {
     throw new AppError('BACKUP_DIR_UNUSABLE', {
       message: `the backup disk for ${dir} is not mounted at ${disk}`,
-      hint:
-        `Mount the disk ("mount ${disk}"). Backups will then resume automatically. To use another directory, run "quorate cluster backup policy set --dir DIR". ` +
-        `If you removed the disk permanently, run "mkdir -p ${dir} && touch ${join(dir, ACCEPT_FILE)}".`,
+      hint: advice`Mount the disk ("mount ${disk}"). Backups will then resume automatically. To use another directory, run ${step('edit-cluster-backup-policy', null, '--dir DIR')}. If you removed the disk permanently, run "mkdir -p ${dir} && touch ${join(dir, ACCEPT_FILE)}".`,
       data: { dir },
     });
   }

@@ -5,6 +5,7 @@
  *
  * In the catalog, the `replica` field of a copy is its location: the name of a replica or of a bucket location.
  */
+
 import type { ListSnapshotsInputSchema, ListSnapshotsOutputSchema } from '@quorate/core/api/backups';
 import type { EnqueueJob, Job } from '@quorate/core/api/jobs';
 import { createSearchIndex, partitionPoint } from '@quorate/core/api/search';
@@ -19,6 +20,7 @@ import { isOffSite, isSameBucket } from '@quorate/core/cluster-backups/snapshots
 import { planDeletion } from '@quorate/core/cluster-backups/snapshots/plan-deletion';
 import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Clock } from '@quorate/kit/clock';
 import { memoizeLast } from '@quorate/kit/memoize';
 import type * as z from 'zod';
@@ -247,7 +249,7 @@ const requireSnapshot = async (deps: BackupsDeps, name: string, signal: AbortSig
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
     message: `cluster backup ${name} was not found on any host`,
-    hint: 'Run "quorate cluster backup list" to list the cluster backups.',
+    hint: advice`Run ${step('list-cluster-backups')} to list the cluster backups.`,
     data: { name },
   });
 };

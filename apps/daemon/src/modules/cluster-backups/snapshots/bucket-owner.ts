@@ -3,7 +3,9 @@
  * checks that the owner file contains a nonce that this cluster recorded in etcd, and then writes a new nonce. A clone
  * has the same identity but different later nonces, so the cluster that writes second notices the other.
  */
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { formatTime } from '@quorate/core/text/format';
 import type { ObjectStore } from '@quorate/host/object-store';
 import type { Clock } from '@quorate/kit/clock';
@@ -71,6 +73,6 @@ export const renewOwnership = async (deps: OwnerDeps, externalPass: ExternalPass
   await deps.onCompetingCluster({ place: current.place, message: description, isOlder }, externalPass);
   throw new AppError('CONFLICT', {
     message: description,
-    hint: 'Run "quorate status" to see the failing health checks.',
+    hint: advice`Run ${step('show-status')} to see the failing health checks.`,
   });
 };

@@ -5,6 +5,7 @@ import { rankUploaders } from '@quorate/core/cluster-backups/snapshots/off-site'
 import { isOffSite } from '@quorate/core/cluster-backups/snapshots/off-site-location';
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 
 /** A replica's current reachability and role. */
 export type BackupReplica = {
@@ -103,7 +104,7 @@ export const chooseFetchReplica = (
   const names = ranked.map(({ replica }) => replica).join(', ');
   throw new AppError('CONFLICT', {
     message: `${requested === null ? 'no reachable host has access' : `host ${requested} has no access`} to ${locations.join(' or ')}${names === '' ? '' : `; hosts with access: ${names}`}`,
-    hint: 'Configure the object store for the whole cluster with "quorate cluster backup policy set --s3-endpoint …" or on the Backups page.',
+    hint: advice`Configure the object store for the whole cluster with ${step('edit-cluster-backup-policy', null, '--s3-endpoint …')} or on the Backups page.`,
     data: { name },
   });
 };
@@ -127,5 +128,5 @@ const formatCandidates = (candidates: readonly BackupState[]): string =>
 const notReadyError = (message: string): AppError =>
   new AppError('BACKUP_DIR_UNUSABLE', {
     message,
-    hint: 'A host is ready to create backups shortly after it starts. Retry, or check "quorate cluster backup status".',
+    hint: advice`A host is ready to create backups shortly after it starts. Retry, or check ${step('show-cluster-backups')}.`,
   });

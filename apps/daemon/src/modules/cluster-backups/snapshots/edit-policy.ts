@@ -2,6 +2,7 @@
  * Implements the API operations on the cluster-wide backup policy: get, preview, set and reset. Secrets in the policy
  * are encrypted with the cluster key before they are stored, and the API never returns them.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type {
   BackupPolicy,
@@ -19,6 +20,7 @@ import { previewPolicy } from '@quorate/core/cluster-backups/snapshots/preview-p
 import { findDifferingRules, toRulesText } from '@quorate/core/cluster-backups/snapshots/rules-text';
 import { type BackupConfig, type BackupDestination, BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Clock } from '@quorate/kit/clock';
 import { type ClusterKey, isEncryptedSecret } from '@quorate/pki/secret-cipher';
 import { requireConsent } from '../../../platform/consent/consent';
@@ -76,7 +78,7 @@ export const createPolicyEditor = (deps: PolicyDeps) => ({
     if (found?.record === null)
       throw new AppError('RECORD_UNREADABLE', {
         message: 'this version of Quorate cannot read the stored backup policy',
-        hint: 'Run "quorate cluster backup policy set --reset" to revert to the configuration files, then set the policy again.',
+        hint: advice`Run ${step('edit-cluster-backup-policy', null, '--reset')} to revert to the configuration files, then set the policy again.`,
       });
     return describePolicy(deps, found, signal);
   },
@@ -152,7 +154,7 @@ const requireBucketKept = async (
   if (vms[0] !== undefined)
     throw new AppError('IN_USE', {
       message: `the object store cannot be changed or removed, because VM ${vms[0]} is still being restored from it`,
-      hint: `Wait for the copy with "quorate vm wait --restore ${vms[0]}". If the object store is lost, delete the VM, undo its restore, or restore another backup in place.`,
+      hint: advice`Wait for the copy with ${step('wait-for-vm-restore', vms[0])}. If the object store is lost, delete the VM, undo its restore, or restore another backup in place.`,
       data: { vms },
     });
   if ((after ?? deps.self.file.s3) === undefined) await requireConsent(mutation, { change: { hasObjectStore: false } });

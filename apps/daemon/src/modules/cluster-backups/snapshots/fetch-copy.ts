@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { FETCHED_RETENTION_MS } from '@quorate/core/cluster-backups/snapshots/protected-snapshots';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { IdentityLookup } from '@quorate/etcd/snapshot-codec';
 import type { ObjectStore } from '@quorate/host/object-store';
 import { decryptStream } from '@quorate/kit/age';
@@ -45,7 +46,7 @@ export const fetchCopy = async (
   if (found === null)
     throw new AppError('NOT_FOUND', {
       message: `backup ${name} was not found in ${places.map(({ place }) => place).join(' or ')}`,
-      hint: 'Run "quorate cluster backup show" to see where the backup is stored.',
+      hint: advice`Run ${step('show-cluster-backup')} to see where the backup is stored.`,
       data: { isFinal: true },
     });
   const { place, folder, sizeBytes, sha256, keyId } = found;

@@ -20,6 +20,7 @@ import { toPlanningPolicy } from '@quorate/core/cluster-backups/snapshots/planni
 import type { BackupConfig } from '@quorate/core/config/backup-schema';
 import type { S3Config } from '@quorate/core/config/off-site-schema';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { type ObjectStore, openObjectStore } from '@quorate/host/object-store';
 import { systemClock } from '@quorate/kit/clock';
 import type { ExternalPass } from '@quorate/kit/external-gate';
@@ -313,7 +314,7 @@ export const createVmBackupSettings = (context: SnapshotContext, locker: ObjectL
 const contestedError = (place: string): AppError =>
   new AppError('CONFLICT', {
     message: `another cluster is writing backups to ${place}`,
-    hint: 'Run "quorate status" to see the failing health checks.',
+    hint: advice`Run ${step('show-status')} to see the failing health checks.`,
   });
 
 const requireClusterKey = ({ clusterKey }: SnapshotContext) => {

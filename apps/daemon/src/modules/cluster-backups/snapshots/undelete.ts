@@ -1,6 +1,8 @@
 /** Implements the API operations on deleted cluster backups. Each location executes an undelete request for its copy. */
+
 import type { DeletedSnapshot } from '@quorate/core/api/backups';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { MutationContext } from '../../../platform/store/txn';
 import { purgeBucketCopy } from './bucket-deletions';
 import type { SnapshotContext } from './context';
@@ -35,7 +37,7 @@ const undelete = async (context: UndeleteContext, name: string, { actor, idempot
   if (locations.length === 0 && !idempotency.isRetry)
     throw new AppError('NOT_FOUND', {
       message: `there is no deleted cluster backup named ${name}`,
-      hint: 'Run "quorate cluster backup list --deleted" to list the backups that can be undeleted.',
+      hint: advice`Run ${step('list-cluster-backups', null, '--deleted')} to list the backups that can be undeleted.`,
       data: { name },
     });
   for (let isStored = false; !isStored;) {

@@ -2,10 +2,12 @@
  * Extends the checks of a replica to the VMs on its host. The safety checks in `safe-restart.ts` consider only the
  * quorum, because a restart of the daemon leaves VMs running.
  */
+
 import type { RebootSafeInput } from '@quorate/core/api/member-operations';
 import { isUp } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatHostedVms, type HostedVm, type RebootSafety, withHostedVms } from '@quorate/core/health/safety';
+import { advice, step } from '@quorate/core/steps/advice';
 import { withTimeout } from '@quorate/kit/abort';
 import type { ServiceContext } from '../../../platform/context';
 import type { DutiesService } from './service';
@@ -68,7 +70,7 @@ export const createHostChecks = (
     if (files.length > 0)
       throw new AppError('NOT_SAFE', {
         message: describeLastFileCopies(member.name, files),
-        hint: 'Wait until "quorate file list" shows a copy on another host, or delete the files.',
+        hint: advice`Wait until ${step('list-files')} shows a copy on another host, or delete the files.`,
       });
   },
 
@@ -87,7 +89,7 @@ export const createHostChecks = (
     if (vms.length > 0)
       throw new AppError('DOWNTIME_NOT_ALLOWED', {
         message: `${member.name} runs ${formatHostedVms(vms)} with high availability, which would be powered off when the host leaves the cluster`,
-        hint: `Run "quorate host maintenance --vms-only ${member.name}" first.`,
+        hint: advice`Run ${step('drain-host', member.name)} first.`,
       });
   },
 });

@@ -6,6 +6,7 @@
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { Joiner } from '@quorate/core/join/wire';
+import { shellCommand } from '@quorate/core/steps/advice';
 import { hasSetAsideData } from '@quorate/kit/set-aside';
 import { readUserTextIfExists } from '@quorate/kit/user-file';
 import { publicKeySha256 } from '@quorate/pki/chain';
@@ -189,7 +190,7 @@ const readToken = async (token: JoinRequest['token']): Promise<string> => {
   if (text !== null && text.trim() !== '') return text.trim();
   throw new AppError('JOIN_TOKEN_INVALID', {
     message: text === null ? `the token file ${token.path} does not exist` : `the token file ${token.path} is empty`,
-    hint: 'Run "quorate host add" on a replica of the cluster, and write the token to the token file.',
+    hint: `Run ${shellCommand('host add')} on a replica of the cluster, and write the token to the token file.`,
   });
 };
 

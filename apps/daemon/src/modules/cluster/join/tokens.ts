@@ -2,6 +2,7 @@
  * Creates, lists, revokes and verifies join tokens. A token's secret is returned only once, and the store holds only
  * its SHA-256 digest.
  */
+
 import { hash, timingSafeEqual } from 'node:crypto';
 import {
   type CreateJoinTokenInput,
@@ -20,6 +21,7 @@ import {
   TOKEN_ID_BYTES,
   TOKEN_SECRET_BYTES,
 } from '@quorate/core/join/token';
+import { advice, step } from '@quorate/core/steps/advice';
 import { pluralize } from '@quorate/core/text/format';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
@@ -67,7 +69,7 @@ export const createJoinTokens = (deps: TokensDeps) => ({
     if (blocker !== null)
       throw new AppError('CONFLICT', {
         message: blocker,
-        hint: 'Check the versions of the hosts with "quorate cluster member list".',
+        hint: advice`Check the versions of the hosts with ${step('list-members')}.`,
       });
     const id = formatTokenId(idempotency.seed('join token id').subarray(0, TOKEN_ID_BYTES));
     const plaintext = formatJoinToken({

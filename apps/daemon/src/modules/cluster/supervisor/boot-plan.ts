@@ -2,6 +2,7 @@
 
 import { AppError } from '@quorate/core/errors/app-error';
 import { DATA_MISSING } from '@quorate/core/exit-reasons/exit-reasons';
+import { shellCommand } from '@quorate/core/steps/advice';
 import { DATA_CORRUPT_REASON } from '@quorate/etcd/start-failure';
 
 /** The configuration and the state of the disk at startup, as collected by `observeBoot`. */
@@ -88,7 +89,7 @@ const planResume = (facts: BootFacts): BootPlan => {
 const dataMissingError = (facts: BootFacts): AppError =>
   new AppError('DATA_DIR_CORRUPT', {
     message: `${facts.dataDir}/identity.json identifies this host as member ${facts.identity?.memberName ?? ''}, but ${facts.etcdDir} contains no etcd data`,
-    hint: `If the data is on another disk, mount that disk. The replica will then continue automatically. If the disk was replaced, move ${facts.dataDir} elsewhere, run "quorate cluster member remove" on another replica, and join again. If etcd.data_dir was changed, revert the change.`,
+    hint: `If the data is on another disk, mount that disk. The replica will then continue automatically. If the disk was replaced, move ${facts.dataDir} elsewhere, run ${shellCommand('cluster member remove')} on another replica, and join again. If etcd.data_dir was changed, revert the change.`,
     data: { reason: DATA_MISSING },
   });
 

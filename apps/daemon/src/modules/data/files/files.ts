@@ -2,6 +2,7 @@
  * The operations on replicated files: list, upload, download and delete. The API and other modules call them. A file
  * counts as durable (`isSafe`) only if its record says so and a majority of the voters has its content on disk.
  */
+
 import { Readable } from 'node:stream';
 import type {
   DeleteFileInput,
@@ -12,6 +13,7 @@ import type {
   StoredFile,
 } from '@quorate/core/api/files';
 import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { formatBytes } from '@quorate/core/text/format';
 import { raceAbort } from '@quorate/kit/abort';
 import type { ByteRange, TransferDirection, TransferTickets } from '@quorate/kit/transfer-tickets';
@@ -129,7 +131,7 @@ export const createFiles = (deps: FilesDeps) => {
         if (image !== undefined)
           throw new AppError('IN_USE', {
             message: `file ${name} is in use by image ${image}`,
-            hint: `Delete the image instead: "quorate image delete ${image}".`,
+            hint: advice`Delete the image instead: ${step('delete-image', image)}.`,
           });
         audit.change({ target: name, before: file?.record });
         return (await store.remove(file ?? { name, modRevision }, { signal })) ? { name } : RETRY;
@@ -225,7 +227,7 @@ const totalBytes = (files: readonly FileContent[]): number =>
 const fileNotFound = (name: string): AppError =>
   new AppError('NOT_FOUND', {
     message: `file ${name} does not exist`,
-    hint: 'Run "quorate file list" to list the files.',
+    hint: advice`Run ${step('list-files')} to list the files.`,
     data: { name },
   });
 
@@ -309,13 +311,13 @@ const requireLimits = ({ config }: FilesDeps, requested: FileContent, { files }:
   if (files.length >= FILES_MAX)
     throw new AppError('QUOTA_EXCEEDED', {
       message: `the limit of ${FILES_MAX} files has been reached`,
-      hint: 'Delete a file with "quorate file delete NAME".',
+      hint: advice`Delete a file with ${step('delete-file', null, 'NAME')}.`,
     });
   const neededBytes = totalBytes([...files, requested]);
   if (neededBytes > quotaBytes)
     throw new AppError('QUOTA_EXCEEDED', {
       message: `the upload would exceed the file quota: ${formatBytes(neededBytes)} required in total, ${formatBytes(quotaBytes)} allowed`,
-      hint: 'Delete files with "quorate file delete", or increase files.quota_bytes in the configuration of every control plane host.',
+      hint: advice`Delete files with ${step('delete-file')}, or increase files.quota_bytes in the configuration of every control plane host.`,
       data: { neededBytes, quotaBytes },
     });
 };
@@ -382,7 +384,7 @@ const receive = async (
     if (!waitsUntilSafe) return status;
     throw new AppError('FILE_UNAVAILABLE', {
       message: `file ${file.name} is not safe yet, because it has not been copied to a majority of the voters`,
-      hint: 'Keep the original. Run "quorate file list" to see which hosts lack the file, and upload it again.',
+      hint: advice`Keep the original. Run ${step('list-files')} to see which hosts lack the file, and upload it again.`,
     });
   }
 };

@@ -1,5 +1,7 @@
 /** Decides a group of key-value changes in memory, one after the other, and collects their combined effect. */
+
 import { AppError, NAME_TAKEN } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { formatBytes } from '@quorate/core/text/format';
 import type { AuditedChange, Outcome } from '../../../platform/store/group-member';
 import { encodeEntry, type KvRecord, type KvState, type KvUpdate, type StoredEntry } from './store';
@@ -84,7 +86,7 @@ export const createCommitPlan = (state: KvState, { quotaBytes, nowMs }: PlanOpti
 export const keyNotFound = (key: string): AppError =>
   new AppError('NOT_FOUND', {
     message: `key ${key} does not exist`,
-    hint: 'Run "quorate kv list" to list the keys.',
+    hint: advice`Run ${step('list-keys')} to list the keys.`,
     data: { key },
   });
 
@@ -116,6 +118,6 @@ const addsData = ({ value }: KvChange, current: StoredEntry | null): boolean =>
 const quotaExceeded = (neededBytes: number, quotaBytes: number): AppError =>
   new AppError('QUOTA_EXCEEDED', {
     message: `the write would exceed the key-value store quota: ${formatBytes(neededBytes)} required in total, ${formatBytes(quotaBytes)} allowed`,
-    hint: 'Delete keys with "quorate kv delete", or increase kv.quota_bytes in the configuration of every control plane host.',
+    hint: advice`Delete keys with ${step('delete-key')}, or increase kv.quota_bytes in the configuration of every control plane host.`,
     data: { neededBytes, quotaBytes },
   });

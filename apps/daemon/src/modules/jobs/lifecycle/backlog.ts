@@ -2,9 +2,11 @@
  * Gives producers backpressure while the unfinished jobs of users fill their budget. The decision uses counters that
  * are read in the background, plus the jobs that this replica has written since.
  */
+
 import { AppError } from '@quorate/core/errors/app-error';
 import { builtInRule } from '@quorate/core/jobs/built-in-kinds';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
+import { advice, step } from '@quorate/core/steps/advice';
 import { formatBytes } from '@quorate/core/text/format';
 import type { Clock } from '@quorate/kit/clock';
 import { sumUserBacklog } from '../store/history-store';
@@ -73,6 +75,6 @@ export const createBacklog = ({ etcd, clock, space, signal }: BacklogDeps): Back
 const backlogFullError = (limitBytes: number): AppError =>
   new AppError('JOB_BACKLOG_FULL', {
     message: `new jobs are rejected, because the unfinished jobs have reached their limit of ${formatBytes(limitBytes)}`,
-    hint: 'Retry with the same idempotency key when workers have caught up. Run "quorate job queue list" to find the backlog. To raise the limit, increase etcd.quota_backend_bytes on every control plane host.',
+    hint: advice`Retry with the same idempotency key when workers have caught up. Run ${step('list-queues')} to find the backlog. To raise the limit, increase etcd.quota_backend_bytes on every control plane host.`,
     data: { limitBytes, retryAfterSeconds: 1 },
   });

@@ -11,6 +11,7 @@ import { jobNotFoundError } from '@quorate/core/jobs/job-access';
 import { parseJobId } from '@quorate/core/jobs/job-id';
 import { type JobPhase, PHASES_BY_JOB_ACTION } from '@quorate/core/jobs/phase';
 import { decideRestoredJob } from '@quorate/core/jobs/restored-jobs';
+import { advice, step } from '@quorate/core/steps/advice';
 import { isTransient } from '@quorate/etcd/errors';
 import type { Clock } from '@quorate/kit/clock';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
@@ -163,7 +164,7 @@ const planCancel = (job: FoundJob, options: Parameters<typeof requestUndo>[1] & 
     if (decision?.action !== 'finish' || waitsForReplica(job)) return requestUndo(job, options);
     throw new AppError('JOB_COMMITTED', {
       message: `job ${id} (${record.kind}) can no longer be canceled, because it has passed its commit point`,
-      hint: `The job continues until it has finished. Follow it with "quorate job wait ${id}".`,
+      hint: advice`The job continues until it has finished. Follow it with ${step('wait-for-job', id)}.`,
       data: { phase },
     });
   }

@@ -2,6 +2,7 @@
  * Changes the limits, the retention and the paused state of a queue. One record holds them for all classes of the
  * queue, and every claim compares that record. After a pause is written, no replica can start another job from it.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Queue } from '@quorate/core/api/jobs';
 import {
@@ -12,6 +13,7 @@ import {
 } from '@quorate/core/api/queues';
 import { AppError } from '@quorate/core/errors/app-error';
 import { DEFAULT_QUEUE_RETENTION, type HistoryGroup, type QueueRetention } from '@quorate/core/jobs/eviction';
+import { advice, step } from '@quorate/core/steps/advice';
 import { formatElapsed } from '@quorate/core/text/format';
 import type { Clock } from '@quorate/kit/clock';
 import { RETRY, retryOnConflict } from '../../../platform/store/retry-on-conflict';
@@ -50,7 +52,7 @@ export const createQueueSettings = ({ etcd, clock }: SettingsDeps) => {
     if (queue !== null) return queue;
     throw new AppError('NOT_FOUND', {
       message: `queue ${name} does not exist`,
-      hint: 'A queue is created when you enqueue its first job or set its limits. Run "quorate job queue list" to list the queues.',
+      hint: advice`A queue is created when you enqueue its first job or set its limits. Run ${step('list-queues')} to list the queues.`,
       data: { name },
     });
   };

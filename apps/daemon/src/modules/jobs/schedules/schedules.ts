@@ -18,6 +18,7 @@ import { type JobCaller, requireChangeSchedule, requireCreateJob } from '@quorat
 import { redactPayload } from '@quorate/core/jobs/payload-secrets';
 import { requireUnambiguousCron } from '@quorate/core/schedules/cron-dialects';
 import { createTicks } from '@quorate/core/schedules/ticks';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Clock } from '@quorate/kit/clock';
 import { memoizeByObject } from '@quorate/kit/memoize';
 import type * as z from 'zod';
@@ -149,7 +150,7 @@ const putSchedule = async (
     if (found === null && (await deps.store.count(signal)) >= SCHEDULES_MAX)
       throw new AppError('INVALID_INPUT', {
         message: `the limit of ${SCHEDULES_MAX} schedules has been reached`,
-        hint: 'Delete an unused schedule with "quorate job schedule delete NAME".',
+        hint: advice`Delete an unused schedule with ${step('delete-schedule', null, 'NAME')}.`,
       });
     const job = await validateSchedule(deps, { input, old }, signal);
     const record = buildRecord({ ...input, job }, { old, nowMs, actor, edit: etag });
@@ -380,7 +381,7 @@ const requireSchedule = async (
   if (found.stored !== null) return found.stored;
   throw new AppError('RECORD_UNREADABLE', {
     message: `the record of schedule ${name} is unreadable`,
-    hint: 'Replace the schedule with "quorate job schedule set --replace", or delete the schedule.',
+    hint: advice`Replace the schedule with ${step('edit-schedule', null, '--replace')}, or delete the schedule.`,
   });
 };
 

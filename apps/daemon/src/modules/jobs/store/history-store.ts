@@ -1,4 +1,5 @@
 /** Reads the history index, and builds the writes that evict finished jobs. See "History" in ../DESIGN.md. */
+
 import { AppError } from '@quorate/core/errors/app-error';
 import { isSystemQueue } from '@quorate/core/jobs/built-in-kinds';
 import { DEFAULT_QUEUE_RETENTION, HISTORY_GROUPS, type HistoryList } from '@quorate/core/jobs/eviction';
@@ -15,6 +16,7 @@ import {
 } from '@quorate/core/jobs/job-id';
 import { HistoryEntrySchema, type PageResultsRecord, type QueueRecord } from '@quorate/core/jobs/job-record';
 import { listSlots, toSlotRanges } from '@quorate/core/jobs/slots';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Compare, KeyValue, Op } from '@quorate/etcd/api';
 import * as z from 'zod';
 import { withBoundedRanges } from '../../../platform/store/bounded-ranges';
@@ -246,7 +248,7 @@ export const findEvicted = async (
 export const jobEvictedError = (id: string): AppError =>
   new AppError('JOB_EVICTED', {
     message: `job ${id} was evicted from the job history or deleted, so its outcome is unknown`,
-    hint: 'To keep jobs longer, raise the retention with "quorate job queue set", or increase etcd.quota_backend_bytes.',
+    hint: advice`To keep jobs longer, raise the retention with ${step('edit-queue')}, or increase etcd.quota_backend_bytes.`,
     data: { id },
   });
 

@@ -6,6 +6,7 @@ import { builtInRule } from '@quorate/core/jobs/built-in-kinds';
 import type { AttemptEnd } from '@quorate/core/jobs/end-attempt';
 import { describeThrown } from '@quorate/core/jobs/job-failure';
 import type { JobRecord } from '@quorate/core/jobs/job-record';
+import { stepsOf } from '@quorate/core/steps/advice';
 import { formatBytes, formatElapsed } from '@quorate/core/text/format';
 import { getRetryAfterMs } from '@quorate/kit/retry-after';
 import type { AnyJobKind, JobResult, JobRun } from '../job-kind';
@@ -207,7 +208,7 @@ const failed = (error: AppError, isFinal: boolean): AttemptEnd => {
   const details = code === 'INTERNAL' ? describeThrown(error.cause ?? error) : {};
   return {
     kind: 'failed',
-    error: { ...details, code, message: errorChain(error).join(': '), hint },
+    error: { ...details, code, message: errorChain(error).join(': '), hint, ...stepsOf(error) },
     isFinal,
     retryAfterMs: getRetryAfterMs(error),
   };

@@ -2,10 +2,12 @@
  * Runs one attempt of a job that has a commit point. The attempt runs the handler, undoes the job, or does both, as the
  * job's decision in etcd requires. See "Commit points" in ../DESIGN.md.
  */
+
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { type AttemptEnd, MAX_LOST_WORKERS } from '@quorate/core/jobs/end-attempt';
 import type { DecisionRecord, UndoDecision } from '@quorate/core/jobs/job-record';
 import { decideRestoredJob, INTERRUPTED_ERROR, OBSOLETE_END } from '@quorate/core/jobs/restored-jobs';
+import { stepsOf } from '@quorate/core/steps/advice';
 import { commit as commitTxn, type Txn } from '../../../platform/store/txn';
 import type { AnyJobKind, CommittingRun, JobRun } from '../job-kind';
 import { CANCELED, readDecision, writeDecision } from '../store/decision-store';
@@ -47,7 +49,12 @@ export const runCommittingAttempt = async (
   } catch (thrown) {
     // Without its decision, the job must not end.
     const error = toAppError(thrown);
-    return mustContinue({ code: error.code, message: errorChain(error).join(': '), hint: error.hint });
+    return mustContinue({
+      code: error.code,
+      message: errorChain(error).join(': '),
+      hint: error.hint,
+      ...stepsOf(error),
+    });
   }
 };
 

@@ -1,4 +1,5 @@
 import { getLabelFields } from '@quorate/core/resources/metadata';
+import { advice, step } from '@quorate/core/steps/advice';
 import { CEPH_POOL } from '@quorate/core/storage/ceph';
 import { findSettingsProblem, getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { cephSecretContext } from '@quorate/core/storage/rbd';
@@ -44,14 +45,13 @@ export const storagePoolHandler: KindHandler<'StoragePool'> = {
       throw fieldError(
         ['spec', managedField],
         `must not be set, because replicated storage manages storage pool ${name}`,
-        'Remove the field. To add a host to the pool, use "quorate storage set".',
+        advice`Remove the field. To add a host to the pool, use ${step('edit-pool')}.`,
       );
     const spec = current?.isManaged ? { ...declared, ceph: current.spec.ceph } : declared;
     const problem = findSettingsProblem(spec);
     if (problem !== null) {
       const mayBeManaged = current === undefined && spec.ceph === undefined && spec.path === CEPH_POOL;
-      const hint =
-        'For the pool of replicated storage, first run "quorate storage enable" or "quorate storage enable --attach".';
+      const hint = advice`For the pool of replicated storage, first run ${step('enable-storage')} or ${step('enable-storage', null, '--attach')}.`;
       throw fieldError(['spec', problem.field], problem.message, mayBeManaged ? hint : '');
     }
     const shared = spec.shared || getPoolCapabilities(spec).isAlwaysShared;

@@ -10,6 +10,7 @@ import { requireUsableDevices } from '@quorate/core/placement/device-assignment'
 import { chooseVmSettings, validateVmSettings } from '@quorate/core/placement/hardware-rules';
 import { isAllowed } from '@quorate/core/projects/project-limits';
 import { toBytes } from '@quorate/core/resources/size';
+import { advice, step } from '@quorate/core/steps/advice';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { requireSourceIsOff } from '@quorate/core/vms/import-confirmation';
 import { getSnapshotSlots } from '@quorate/core/vms/vm-disks';
@@ -88,7 +89,7 @@ const validateImages = ({ spec }: Described<'VM'>, context: PlanContext): void =
     const image = findImage(name, context);
     const path = getDiskPath(spec, index, 'image');
     if (image === null && isCatalogImageName(name ?? ''))
-      throw fieldError(path, 'is not in any catalog', 'Run "quorate image catalog list" to list the images.');
+      throw fieldError(path, 'is not in any catalog', advice`Run ${step('list-catalog-images')} to list the images.`);
     if (image?.kind === 'iso') throw fieldError(path, 'is an ISO image', 'Use the field "iso" instead.');
     if (size !== undefined) atField(getDiskPath(spec, index, 'size'), () => requireDiskFits(toBytes(size), image));
   }

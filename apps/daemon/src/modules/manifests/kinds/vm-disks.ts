@@ -1,4 +1,5 @@
 /** The disks of a VM in a manifest. The slot identifies a disk, and every resolved disk has one. */
+
 import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import type { FieldChange, FieldPath } from '@quorate/core/api/manifests';
 import type { DiskSpec } from '@quorate/core/api/vm-spec';
@@ -7,6 +8,7 @@ import { compareValues } from '@quorate/core/manifests/compare';
 import type { ManifestSpec } from '@quorate/core/manifests/documents';
 import { isAllowed } from '@quorate/core/projects/project-limits';
 import { toBytes } from '@quorate/core/resources/size';
+import { advice, step } from '@quorate/core/steps/advice';
 import { DISK_BUSES, FIRST_DISK_SLOT, getDiskBus } from '@quorate/core/vms/vm-disks';
 import { getDefaultPool } from '../../resources/admission/admission';
 import { toDiskRequest } from '../../vms/lifecycle/plan-disks';
@@ -140,7 +142,7 @@ export const planDiskSteps = (
   currentDisks: readonly DiskSpec[],
   context: PlanContext,
 ): Step[] => {
-  const step = (action: string, disk = FIRST_DISK_SLOT, fields = {}): Step => ({
+  const diskStep = (action: string, disk = FIRST_DISK_SLOT, fields = {}): Step => ({
     procedure: `vms.${action}`,
     input: { name, disk, ...fields },
     path: ['spec', 'disks'],
@@ -150,8 +152,8 @@ export const planDiskSteps = (
   );
   const steps: Step[] = [];
   for (const { slot, detached } of currentDisks.filter((disk) => !findDisk(spec.disks, disk.slot))) {
-    if (!detached) steps.push(step('detachDisk', slot));
-    steps.push({ ...step('deleteDisk', slot, { confirm: name }), destroysData: true });
+    if (!detached) steps.push(diskStep('detachDisk', slot));
+    steps.push({ ...diskStep('deleteDisk', slot, { confirm: name }), destroysData: true });
   }
   for (const [index, disk] of (spec.disks ?? []).entries()) {
     const { slot, size = '0B', detached } = disk;
@@ -166,21 +168,21 @@ export const planDiskSteps = (
       throw fieldError(
         getDiskPath(spec, index, 'pool'),
         `must be ${existing.pool}, because a manifest does not move disks`,
-        `Run "quorate vm migrate ${name} --pool ${disk.pool}" first.`,
+        advice`Run ${step('migrate-vm', name, `--pool ${disk.pool}`)} first.`,
       );
     if (toBytes(size) < toBytes(existing.size ?? size))
       throw fieldError(
         getDiskPath(spec, index, 'size'),
         `must be at least ${existing.size}, because disks cannot shrink`,
       );
-    if (disk.size !== existing.size) steps.push(step('resize', slot, { sizeBytes: request.sizeBytes }));
+    if (disk.size !== existing.size) steps.push(diskStep('resize', slot, { sizeBytes: request.sizeBytes }));
     if (compareValues(pickEditable(existing), pickEditable(disk), []).length > 0) {
       const { bytesPerSecond = null, iops = null } = request.limits ?? {};
       const { bus, sectorFormat, wwn, serial } = disk;
       const backup = disk.backup !== false;
-      steps.push(step('editDisk', slot, { bus, sectorFormat, wwn, serial, bytesPerSecond, iops, backup }));
+      steps.push(diskStep('editDisk', slot, { bus, sectorFormat, wwn, serial, bytesPerSecond, iops, backup }));
     }
-    if (detached !== existing.detached) steps.push(step(detached ? 'detachDisk' : 'attachDisk', slot));
+    if (detached !== existing.detached) steps.push(diskStep(detached ? 'detachDisk' : 'attachDisk', slot));
   }
   return steps;
 };

@@ -2,6 +2,7 @@
  * The alerts service, which manages alert channels, mutes and incidents. It never exposes a channel's URL or secret,
  * and sends nothing while the cluster is suspended. See DESIGN.md in this directory.
  */
+
 import { type ChannelRecord, isMuted, type MuteRecord, toMuteKey } from '@quorate/core/alerts/channel';
 import { ChannelSchema } from '@quorate/core/api/alert-channels';
 import {
@@ -19,6 +20,7 @@ import type { IncidentDetails, ListIncidentsOutput } from '@quorate/core/api/inc
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { HEALTH_CHECK_CODES } from '@quorate/core/health/catalog';
 import { type IncidentRecord, sortIncidents, toIncident, toTimeline } from '@quorate/core/incidents/record';
+import { advice, step } from '@quorate/core/steps/advice';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { randomHex } from '@quorate/kit/ids';
 import type { ServiceContext } from '../../../platform/context';
@@ -109,7 +111,7 @@ export const createAlertsService = (context: AlertsContext) => {
       if (!HEALTH_CHECK_CODES.includes(code))
         throw new AppError('INVALID_INPUT', {
           message: `unknown health check code ${JSON.stringify(code)}`,
-          hint: 'Run "quorate status" to see the codes of failing health checks.',
+          hint: advice`Run ${step('show-status')} to see the codes of failing health checks.`,
         });
       const mute: MuteRecord = {
         v: 1,
@@ -163,7 +165,7 @@ const createIncidentQueries = (context: AlertsContext, journal: Journal) => ({
     if (incident === undefined)
       throw new AppError('NOT_FOUND', {
         message: `incident ${id} does not exist`,
-        hint: 'Run "quorate incident list" to list the incidents.',
+        hint: advice`Run ${step('list-incidents')} to list the incidents.`,
       });
     return {
       ...toIncident(incident),
@@ -313,6 +315,6 @@ const requireCipher = ({ clusterKey }: AlertsContext) => {
 const throwChannelNotFound = (name: string): never => {
   throw new AppError('NOT_FOUND', {
     message: `alert channel ${name} does not exist`,
-    hint: 'Run "quorate alert channel list" to list the alert channels.',
+    hint: advice`Run ${step('list-alert-channels')} to list the alert channels.`,
   });
 };

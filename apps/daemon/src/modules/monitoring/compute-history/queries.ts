@@ -1,4 +1,5 @@
 /** Responds to the API's queries by resolving the names of VMs, hosts and pools to the subjects of the history. */
+
 import type {
   BusiestVmsInput,
   BusiestVmsOutput,
@@ -11,6 +12,7 @@ import { poolKind } from '@quorate/core/api/pools';
 import { vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { MINUTE_MS } from '@quorate/core/history/grid';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { PoolLocation } from '@quorate/core/vms/vm';
 import { notFoundError } from '../../resources/api/writer';
 import type { VmsStore } from '../../resources/definitions/vm';
@@ -40,7 +42,7 @@ export const createHistoryQueries = ({ history, vms, listPools, findHost }: Quer
     if (host !== undefined) return toMs(host.joinedAt);
     throw new AppError('NOT_FOUND', {
       message: `no host is named ${name}`,
-      hint: 'Run "quorate node list" or "quorate status" to see the names.',
+      hint: advice`Run ${step('list-nodes')} or ${step('show-status')} to see the names.`,
     });
   };
   return {

@@ -1,7 +1,9 @@
 /** Joins the replicas and the nodes of the cluster to its hosts. */
+
 import { isUp, type Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { NodeInfo } from '@quorate/core/nodes/node';
+import { advice, step } from '@quorate/core/steps/advice';
 import { compareNatural } from '@quorate/core/text/natural-order';
 
 export type ClusterHost = {
@@ -38,6 +40,6 @@ export const findHost = (hosts: readonly ClusterHost[], name: string): ClusterHo
   if (host !== undefined) return host;
   throw new AppError('NOT_FOUND', {
     message: `host ${name} does not exist`,
-    hint: 'Run "quorate host list" to see the hosts.',
+    hint: advice`Run ${step('list-hosts')} to see the hosts.`,
   });
 };

@@ -1,8 +1,10 @@
 /** Stores projects as resources, by name. The project `default` has a record only after it has been changed. */
+
 import { projectKind } from '@quorate/core/api/projects';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type ProjectSpec, UNRESTRICTED_PROJECT_SPEC } from '@quorate/core/projects/project';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Compare } from '@quorate/etcd/api';
 import type { Resources } from '../../../platform/resources/resource-store';
 import { defineStandardResource } from './standard';
@@ -27,7 +29,7 @@ export const requireProject = async (
   if (found === null && name !== DEFAULT_PROJECT)
     throw new AppError('NOT_FOUND', {
       message: `project ${name} does not exist`,
-      hint: `Run "quorate project list" to list the projects. An administrator can run "quorate project create ${name}".`,
+      hint: advice`Run ${step('list-projects')} to list the projects. An administrator can run ${step('create-project', name)}.`,
     });
   return {
     id: found?.metadata.id,

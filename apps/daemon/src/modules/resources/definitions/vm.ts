@@ -10,6 +10,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout } from 'node:timers/promises';
 import { vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore';
 import { ChangeResultSchema, DesiredPowerSchema } from '@quorate/core/vms/change-result';
 import { MigrationReportSchema } from '@quorate/core/vms/migration-report';
@@ -163,7 +164,7 @@ export const requireHostNotReplaced = ({ lost, node, spec }: VmRecord): void => 
   if (!lost?.isHostReplaced) return;
   throw new AppError('VM_STATE', {
     message: `VM ${spec.name} was lost with host ${node}, and has not been restored`,
-    hint: `Restore the VM with "quorate host replace --finish ${node}", or delete the VM.`,
+    hint: advice`Restore the VM with ${step('finish-host-replacement', node)}, or delete the VM.`,
   });
 };
 
@@ -177,7 +178,7 @@ export const requireCurrentRecord = (record: VmRecord): void => {
   if (record.unconfirmedAbove === undefined && record.lost === undefined) return;
   throw new AppError('VM_BUSY', {
     message: `VM ${record.spec.name} has not been located on a host since the cluster was restored or recovered`,
-    hint: `Check the VM with "quorate vm show ${record.spec.name}", and retry when its host is ready.`,
+    hint: advice`Check the VM with ${step('show-vm', record.spec.name)}, and retry when its host is ready.`,
     data: { isFinal: false },
   });
 };

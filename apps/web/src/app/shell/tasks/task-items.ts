@@ -5,24 +5,25 @@ import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import { vmPagePath } from '../../../components/compute-components';
 import { describeJoin, hasFailedChecks } from '../../../components/describe-join';
 import { hostPagePath } from '../../../components/host-link';
+import { pageLink } from '../../../lib/page-link';
 
 type Link = { readonly name: string; readonly href: string | null };
 
-const REPLICAS = { name: 'Control plane', href: '/control-plane' };
+const REPLICAS = { name: 'Control plane', href: pageLink('/control-plane') };
 
 /** The page of a task without a subject, by the first pattern that matches its kind. */
 const DEFAULT_LINKS: readonly (readonly [RegExp, Link])[] = [
   [/^(maintenance|database)\./, REPLICAS],
-  [/^(ca|cluster-key)\./, { name: 'Certificates', href: '/certificates' }],
-  [/^(host\.|cluster\.shutdown)/, { name: 'Hosts', href: '/hosts' }],
-  [/^storage\./, { name: 'Storage', href: '/storage' }],
-  [/^backup\.site-/, { name: 'Site recovery', href: '/recovery' }],
-  [/^(backup|cluster)\./, { name: 'Cluster backups', href: '/backups' }],
+  [/^(ca|cluster-key)\./, { name: 'Certificates', href: pageLink('/certificates') }],
+  [/^(host\.|cluster\.shutdown)/, { name: 'Hosts', href: pageLink('/hosts') }],
+  [/^storage\./, { name: 'Storage', href: pageLink('/storage') }],
+  [/^backup\.site-/, { name: 'Site recovery', href: pageLink('/recovery') }],
+  [/^(backup|cluster)\./, { name: 'Cluster backups', href: pageLink('/backups') }],
   [
     /^vm\.backup-(scan|check|scrub|prune|change-password)/,
-    { name: 'Backup repositories', href: '/backups?tab=destinations' },
+    { name: 'Backup repositories', href: pageLink('/backups', { tab: 'destinations' }) },
   ],
-  [/^vm\.backup/, { name: 'VM backups', href: '/backups' }],
+  [/^vm\.backup/, { name: 'VM backups', href: pageLink('/backups') }],
 ];
 
 /** The kinds whose subject is removed again if the job fails. */
@@ -30,10 +31,10 @@ const CREATING_KINDS = ['vm.create', 'vm.clone', 'vm.import', 'vm.restore', 'ima
 
 const SUBJECT_PATHS = {
   vm: (name: string) => vmPagePath(name),
-  image: () => '/images',
-  pool: (name: string) => `/storage?name=${encodeURIComponent(name)}`,
-  policy: () => '/backups?tab=policies',
-  project: () => '/vms',
+  image: () => pageLink('/images'),
+  pool: (name: string) => pageLink('/storage', { name }),
+  policy: () => pageLink('/backups', { tab: 'policies' }),
+  project: () => pageLink('/vms'),
   replica: (name: string) => hostPagePath(name),
   host: (name: string) => hostPagePath(name),
 } as const;

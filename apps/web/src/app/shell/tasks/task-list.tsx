@@ -6,6 +6,7 @@ import { PageLink } from '../../../components/page-link';
 import { useTaskList } from '../../../components/tasks/task-queries';
 import { formatCount } from '../../../lib/format';
 import { useLive } from '../../../lib/live/live-context';
+import { pageLink } from '../../../lib/page-link';
 import { createTextPreference, usePreference } from '../../../lib/preference';
 import { useCurrentUser } from '../../../lib/session/session-context';
 import { Button } from '../../../ui/button';
@@ -129,7 +130,7 @@ const TaskSections = ({ tasks, onNavigate, onDismiss }: TaskSectionsProps) => {
       ))}
       <p className="px-4 py-3">
         <PageLink
-          href={useCurrentUser().role === 'member' ? '/jobs' : '/tasks'}
+          href={useCurrentUser().role === 'member' ? pageLink('/jobs') : pageLink('/tasks')}
           onClick={onNavigate}
           className={LINK_CLASSES}
         >

@@ -5,6 +5,7 @@ import { TASK_TONES, TaskButtons, TaskSteps } from '../../../components/tasks/ta
 import { TextWithTimes } from '../../../components/text-with-times';
 import { RelativeTime } from '../../../components/time-text';
 import { capitalize, capitalizeSentence } from '../../../lib/format';
+import { pageLink } from '../../../lib/page-link';
 import { Button } from '../../../ui/button';
 import { ProgressBar } from '../../../ui/progress-bar';
 import { StatusLabel } from '../../../ui/status-label';
@@ -58,7 +59,7 @@ export const TaskRow = ({ task, onNavigate, onDismiss }: TaskRowProps) => {
         {at !== null && <RelativeTime at={at} />}
         {type === 'job' && (
           <PageLink
-            href={`/jobs?id=${id}`}
+            href={pageLink('/jobs', { id })}
             onClick={onNavigate}
             className="rounded-sm py-1 underline underline-offset-4"
           >
