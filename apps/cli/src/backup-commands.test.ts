@@ -100,6 +100,7 @@ const fakeBackupService = (found: Snapshot): ApiServices['backups'] => ({
     requests.push(input);
     return { jobId: 'jobone02' };
   },
+  planRemoval: async () => ({ effects: [], requiresForce: false }),
   remove: async (input) => {
     requests.push(input);
     return { deleted: ['n1'], waiting: ['n2'] };

@@ -4,7 +4,11 @@ import type { VmAction } from '@quorate/core/api/vm-plans';
 import { beforeAll, expect, it } from 'vitest';
 import { useSimulatedReplica } from './testing/simulated-replica';
 
-const { run: quorate, runRemote, getCluster } = useSimulatedReplica({ replicas: 3, runsVms: true });
+const {
+  run: quorate,
+  runRemote,
+  getCluster,
+} = useSimulatedReplica({ replicas: 3, runsVms: true, hasHostService: true });
 const plan = async (names: string[], action: VmAction) =>
   (await getCluster().api.vms.planAction.query({ names, action })).vms;
 
@@ -39,6 +43,33 @@ it('plans each action without changing a VM or creating a job', async () => {
     expect(names, JSON.stringify([action, plans])).toEqual(possible);
   }
   expect(await read()).toEqual(before);
+});
+
+it('plans the changes of disks and devices with the rules of their requests', async () => {
+  const { api, createVm, finish } = getCluster();
+  await createVm('data', { pool: 'shared', ha: true, powerState: 'stopped' });
+  await finish(api.vms.addDisk.mutate({ name: 'data', bus: 'sata' }));
+  await api.devices.create.mutate({
+    metadata: { name: 'ssd' },
+    spec: {
+      type: 'pci',
+      mappings: [
+        { node: (await api.vms.get.query({ name: 'data' })).status.node, address: '0000:02:00.0', id: '144d:a80a' },
+      ],
+      projects: ['default'],
+    },
+  });
+  const describe = async (action: VmAction) =>
+    (await plan(['data'], action)).map(({ rejection, effects }) => rejection?.message ?? effects.join(' ')).join();
+  const readGeneration = async () => (await api.vms.get.query({ name: 'data' })).metadata.generation;
+  const before = await readGeneration();
+  expect(await describe({ type: 'detach-disk', disk: 0 })).toContain('system disk');
+  expect(await describe({ type: 'detach-disk', disk: 1 })).toContain('SATA disks cannot be hot-plugged');
+  expect(await describe({ type: 'attach-disk', disk: 2 })).toContain('has no disk 2');
+  expect(await describe({ type: 'delete-disk', disk: 1 })).toContain('is attached');
+  expect(await describe({ type: 'set-devices', devices: [{ name: 'ssd' }] })).toContain('high availability');
+  expect(await describe({ type: 'set-devices', devices: [] })).toBe('');
+  expect(await readGeneration()).toBe(before);
 });
 
 it('names a protected VM, and leaves it out of the confirmation', async () => {

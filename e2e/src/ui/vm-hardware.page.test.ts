@@ -1,7 +1,7 @@
 /** Tests the Hardware tab of a VM on a simulated replica. */
 
 import { expect, type Page } from '@playwright/test';
-import { openAction, selectAction } from '../pages/action-menu';
+import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive, saveScreenshots } from '../pages/page-assertions';
 import { test } from './testing/simulated-fixtures';
@@ -44,8 +44,10 @@ test.describe("a VM's hardware", () => {
     await expectDisk(/20 MiB/);
     await saveScreenshots(page, 'vm-hardware');
     await expectAccessibleAndResponsive(page, 'vm-hardware');
-    await expect(await openAction(page, 'disk 1', 'Delete…')).toHaveAccessibleDescription(/Only an unused disk/);
-    await page.keyboard.press('Escape');
+    await selectAction(page, 'disk 1', 'Delete…');
+    await expect(getDialog(page)).toContainText(`1 of VM ${name} is attached`);
+    await getDialog(page).getByRole('button', { name: 'Cancel' }).click();
+    await expect(getDialog(page)).toHaveCount(0);
     for (const [verb, state] of [
       ['Detach', /unused/],
       ['Attach', /attached/],

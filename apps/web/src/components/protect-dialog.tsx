@@ -12,7 +12,7 @@ import {
 } from '@quorate/core/safety/describe-protection';
 import { useQuery } from '@tanstack/react-query';
 import { ShieldCheck } from 'lucide-react';
-import { useEffect, useEffectEvent, useState } from 'react';
+import { type ReactNode, useEffect, useEffectEvent, useState } from 'react';
 import { useApi } from '../lib/api-context';
 import { useRefreshCompute } from '../lib/compute-queries';
 import { capitalizeSentence, formatPlural } from '../lib/format';
@@ -34,6 +34,8 @@ type ProtectDialogProps = {
   readonly names?: readonly string[] | undefined;
   /** Moves all disks to this pool. By default, only VMs with local disks move, to the default shared pool. */
   readonly pool?: string | undefined;
+  /** Shown below the planned VMs. */
+  readonly children?: ReactNode;
   readonly onClose: () => void;
 };
 type PlanInput = { names: string[] | undefined; pool: string | undefined; ha: boolean; backup: boolean };
@@ -64,7 +66,9 @@ const usePlan = (input: PlanInput) => {
   });
 };
 
-const PlanStep = ({ names, pool, onStarted, onClose }: ProtectDialogProps & { onStarted: (task: Task) => void }) => {
+type PlanStepProps = ProtectDialogProps & { readonly onStarted: (task: Task) => void };
+
+const PlanStep = ({ names, pool, children, onStarted, onClose }: PlanStepProps) => {
   const [parts, setParts] = useState({ ha: true, backup: true });
   const [acceptsDowntime, setAcceptsDowntime] = useState(false);
   const [omitted, setOmitted] = useState<readonly string[]>([]);
@@ -119,6 +123,7 @@ const PlanStep = ({ names, pool, onStarted, onClose }: ProtectDialogProps & { on
           ))}
         </ul>
       )}
+      {children}
       {plan?.newPolicies.map((name) => (
         <p key={name} className="text-soft">
           {describeNewPolicy(name)}

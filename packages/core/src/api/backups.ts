@@ -63,6 +63,10 @@ export const DeleteSnapshotInputSchema = z.object({
   replica: ReplicaNameSchema.nullable().default(null),
   force: z.boolean().default(false),
 });
+export const SnapshotDeletionPlanSchema = z.object({
+  effects: z.array(z.string()).describe('Sentences that say what the deletion of all copies would do.'),
+  requiresForce: z.boolean().describe('True for the latest verified backup.'),
+});
 export const DeleteSnapshotOutputSchema = z.object({ deleted: z.array(z.string()), waiting: z.array(z.string()) });
 
 const DeletedSnapshotSchema = z.object({

@@ -6,7 +6,8 @@ import { isErrorCode } from '../errors/codes';
 import { JobErrorSchema } from '../jobs/job-error-schema';
 import { ComputeNameSchema, FullNameSchema } from '../vms/vm';
 import { VmBackupDestinationSchema } from './vm-backups';
-import { CloneVmInputSchema, CreateVmSnapshotInputSchema } from './vms';
+import { VmDiskInputSchema } from './vm-disks';
+import { CloneVmInputSchema, CreateVmSnapshotInputSchema, UpdateVmInputSchema } from './vms';
 
 export const MAX_PLANNED_VMS = 100;
 
@@ -21,6 +22,8 @@ const VmActionSchema = z.discriminatedUnion('type', [
     ...CreateVmSnapshotInputSchema.pick({ snapshot: true, memory: true }).shape,
   }),
   z.strictObject({ type: z.literal('revert'), snapshot: ComputeNameSchema }),
+  z.strictObject({ type: z.enum(['attach-disk', 'detach-disk', 'delete-disk']), disk: VmDiskInputSchema.shape.disk }),
+  z.strictObject({ type: z.literal('set-devices'), devices: UpdateVmInputSchema.shape.spec.unwrap().shape.devices }),
   z.strictObject({ type: z.literal('backup'), ...VmBackupDestinationSchema.shape }),
   z.strictObject({
     type: z.literal('clone'),

@@ -59,7 +59,7 @@ export const BackupsPanel = () => {
       <Suspense fallback={null}>
         <deletedPanel.Component onMessage={setMessage} />
       </Suspense>
-      <BackupsDialogs snapshots={snapshots} onMessage={setMessage} />
+      <BackupsDialogs onMessage={setMessage} />
     </>
   );
 };
@@ -107,16 +107,11 @@ const policyResetDialog = createLazyDialog(() =>
 );
 const snapshotDrawer = createLazyDialog(() => import('./snapshot-drawer').then((file) => file.SnapshotDrawer));
 
-type BackupsDialogsProps = {
-  /** All backups that have been loaded. */ readonly snapshots: readonly Snapshot[];
-  readonly onMessage: (message: string) => void;
-};
-
 /**
  * Renders the dialogs that URL parameters open: `?name=` for a backup's details, `?take=1` to create a backup,
  * and `?import=1` to import one.
  */
-const BackupsDialogs = ({ snapshots, onMessage }: BackupsDialogsProps) => {
+const BackupsDialogs = ({ onMessage }: { readonly onMessage: (message: string) => void }) => {
   const [searchParams, updateSearchParams] = useQueryParams();
   usePreloadDialogs(snapshotDrawer, takeDialog, importDialog);
   const name = searchParams.get('name');
@@ -126,7 +121,6 @@ const BackupsDialogs = ({ snapshots, onMessage }: BackupsDialogsProps) => {
         <snapshotDrawer.Component
           key={name}
           name={name}
-          allSnapshots={snapshots}
           onJobStarted={(job) => updateSearchParams({ job, name: null })}
           onMessage={onMessage}
           onClose={() => updateSearchParams({ name: null })}

@@ -1,31 +1,29 @@
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
+import { useQuery } from '@tanstack/react-query';
 import { Trash2 } from 'lucide-react';
-import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { Consequences } from '../../components/consequences';
+import { ReadFailure } from '../../components/failure-notice';
+import { useTRPC } from '../../lib/api-context';
 import { formatList } from '../../lib/format';
 import { backupFilters } from './backup-queries';
-import { describeDeletion } from './describe-deletion';
 
 type DeleteSnapshotDialogProps = {
   readonly snapshot: Snapshot;
-  readonly allSnapshots: readonly Snapshot[];
   readonly disabledReason: string | null;
   readonly onClose: () => void;
   readonly onDone: (message: string) => void;
 };
 
 /** Asks for confirmation before a backup is deleted, and shows which backups would remain. */
-export const DeleteSnapshotDialog = ({
-  snapshot,
-  allSnapshots,
-  disabledReason,
-  onClose,
-  onDone,
-}: DeleteSnapshotDialogProps) => {
-  // The plan is computed only when the dialog opens, so that the confirmation text cannot change while the user types
-  // it.
-  const [plan] = useState(() => describeDeletion(snapshot, allSnapshots));
+export const DeleteSnapshotDialog = ({ snapshot, disabledReason, onClose, onDone }: DeleteSnapshotDialogProps) => {
+  // The plan is not followed, so that the confirmation text cannot change while the user types it.
+  const options = { staleTime: Number.POSITIVE_INFINITY, gcTime: 0, retry: false };
+  const {
+    data: plan,
+    error,
+    isLoading,
+  } = useQuery(useTRPC().backups.planRemoval.queryOptions({ name: snapshot.name }, options));
   const formatSuccessMessage = (offlineReplicas: readonly string[]): string =>
     offlineReplicas.length === 0
       ? `${snapshot.name} was deleted.`
@@ -33,19 +31,20 @@ export const DeleteSnapshotDialog = ({
   return (
     <ConfirmDialog
       title="Delete this backup?"
-      name={plan.confirmationText}
+      name={plan?.requiresForce ? snapshot.name : 'delete'}
       verb="Delete"
       icon={Trash2}
-      disabledReason={disabledReason}
+      disabledReason={disabledReason ?? (isLoading ? 'The preview is loading.' : null)}
       request={(api) => api.backups.remove.mutate}
-      input={{ name: snapshot.name, force: plan.force }}
+      input={{ name: snapshot.name, force: plan?.requiresForce ?? false }}
       refresh={backupFilters}
       errorTitle="Failed to delete the backup"
       onDone={({ waiting }) => onDone(formatSuccessMessage(waiting))}
       onClose={onClose}
     >
       <p className="font-mono text-xs wrap-anywhere">{snapshot.name}</p>
-      <Consequences lines={plan.consequences} />
+      <ReadFailure error={error} subject="The preview" />
+      {plan && <Consequences lines={plan.effects} />}
     </ConfirmDialog>
   );
 };

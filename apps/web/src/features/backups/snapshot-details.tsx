@@ -27,13 +27,12 @@ import { describeSnapshotState } from './snapshot-labels';
 
 type SnapshotDetailsProps = {
   readonly snapshot: Snapshot;
-  readonly allSnapshots: readonly Snapshot[];
   readonly onJobStarted: (jobId: string) => void;
   readonly onDeleted: (message: string) => void;
 };
 
 /** The body of the backup drawer: the backup's status, actions, copies, metadata, record counts and CLI commands. */
-export const SnapshotDetails = ({ snapshot, allSnapshots, onJobStarted, onDeleted }: SnapshotDetailsProps) => {
+export const SnapshotDetails = ({ snapshot, onJobStarted, onDeleted }: SnapshotDetailsProps) => {
   const { disabledReasonFor } = usePageContext();
   const [isDeleting, setIsDeleting] = useState(false);
   return (
@@ -68,7 +67,6 @@ export const SnapshotDetails = ({ snapshot, allSnapshots, onJobStarted, onDelete
       {isDeleting && (
         <DeleteSnapshotDialog
           snapshot={snapshot}
-          allSnapshots={allSnapshots}
           disabledReason={disabledReasonFor('admin')}
           onClose={() => setIsDeleting(false)}
           onDone={onDeleted}

@@ -1,4 +1,3 @@
-import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { useQuery } from '@tanstack/react-query';
 import { ReadFailure } from '../../components/failure-notice';
 import { useTRPC } from '../../lib/api-context';
@@ -14,15 +13,13 @@ import { stateStyles } from './snapshot-labels';
 
 type SnapshotDrawerProps = {
   readonly name: string;
-  /** All backups that have been loaded. */
-  readonly allSnapshots: readonly Snapshot[];
   readonly onJobStarted: (jobId: string) => void;
   readonly onMessage: (message: string) => void;
   readonly onClose: () => void;
 };
 
 /** A drawer that loads one backup and shows its verification results, contents, copies and actions. */
-export const SnapshotDrawer = ({ name, allSnapshots, onJobStarted, onMessage, onClose }: SnapshotDrawerProps) => {
+export const SnapshotDrawer = ({ name, onJobStarted, onMessage, onClose }: SnapshotDrawerProps) => {
   const query = useQuery(snapshotQuery(useTRPC(), name));
   const snapshot = query.data?.snapshot;
   const failure = query.isError ? toApiFailure(query.error) : null;
@@ -55,7 +52,6 @@ export const SnapshotDrawer = ({ name, allSnapshots, onJobStarted, onMessage, on
       {snapshot && !isNotFound && (
         <SnapshotDetails
           snapshot={snapshot}
-          allSnapshots={allSnapshots}
           onJobStarted={onJobStarted}
           onDeleted={(message) => {
             onMessage(message);

@@ -72,10 +72,10 @@ describe('the summary of a new VM', () => {
   it('explains what high availability lacks, with a remedy that the user can apply', () => {
     const local = { metadata: { name: 'local' }, spec: { shared: false } };
     const pools = [local, { metadata: { name: 'nas' }, spec: { shared: true } }];
-    const draft = { pool: '', disks: [] };
+    const draft = { ha: true, node: '', pool: '', disks: [] };
     expect(findHaProblem(draft, { pools, isAdmin: false })).toBeNull();
     expect(findHaProblem(draft, { pools: [local], isAdmin: false })).toMatch(/Ask an administrator to provide one\.$/);
     const disks = [{ image: '', sizeGib: '1', pool: 'local' }];
-    expect(findHaProblem({ pool: '', disks }, { pools, isAdmin: true })).toContain('local is not shared. Choose nas.');
+    expect(findHaProblem({ ...draft, disks }, { pools, isAdmin: true })).toContain('local is not shared. Choose nas.');
   });
 });

@@ -5,7 +5,8 @@ import type { SecurityGroup } from '@quorate/core/api/security-groups';
 import type { VmBackupPolicy } from '@quorate/core/api/vm-backup-policies';
 import { findVmGroups, selectVms, usesSecurityGroups } from '@quorate/core/networks/security-groups';
 import type { Labels } from '@quorate/core/resources/metadata';
-import { formatList } from '../../lib/format';
+import { findDefaultPool, findHaStorageProblem, isHaByDefault } from '@quorate/core/vms/new-vm-storage';
+import { capitalizeSentence, formatList } from '../../lib/format';
 import type { VmDraft } from './vm-draft';
 
 /** The properties of a new VM that decide what selects it. */
@@ -104,41 +105,48 @@ type HaContext = {
   readonly isAdmin: boolean;
 };
 
+type StorageDraft = Pick<VmDraft, 'node' | 'ha' | 'pool' | 'disks' | 'devices'>;
+
+const toCandidates = (pools: HaContext['pools']) =>
+  pools.map(({ metadata: { name }, spec }) => ({
+    name,
+    isShared: spec.shared,
+    isDefault: spec.default,
+    nodes: spec.nodes ?? [],
+  }));
+
+const toRequest = ({ ha, node, pool, disks, devices }: StorageDraft) => ({
+  ha: ha ?? undefined,
+  node: node || undefined,
+  pool: pool || undefined,
+  disks,
+  devices,
+});
+
 /** Returns why the VM cannot have high availability and what this user can do about it, or null if it can. */
-export const findHaProblem = (draft: Pick<VmDraft, 'pool' | 'disks'>, { pools, isAdmin }: HaContext): string | null => {
+export const findHaProblem = (draft: StorageDraft, { pools, isAdmin }: HaContext): string | null => {
+  const problem = findHaStorageProblem(toRequest(draft), toCandidates(pools));
+  if (problem === null) return null;
   const shared = pools.filter(({ spec }) => spec.shared).map(({ metadata }) => metadata.name);
-  if (shared.length === 0) {
-    const remedy = isAdmin
-      ? 'Create a shared pool on the Storage page, and allow the project to use it.'
-      : 'Ask an administrator to provide one.';
-    return `High availability requires a shared pool, and this project cannot use one. ${remedy}`;
-  }
-  const local = [draft.pool, ...draft.disks.map(({ pool }) => pool)].find((pool) => pool && !shared.includes(pool));
-  if (local === undefined) return null;
-  return `High availability requires all disks to be in a shared pool, and ${local} is not shared. Choose ${formatList(shared, 'or')}.`;
+  const provide = isAdmin
+    ? 'Create a shared pool on the Storage page, and allow the project to use it.'
+    : 'Ask an administrator to provide one.';
+  return `${capitalizeSentence(problem)}. ${shared.length > 0 ? `Choose ${formatList(shared, 'or')}.` : provide}`;
 };
 
-/** Returns the default pool if the VM can use it. `pools` are those that the project may use. */
-export const findDefaultPool = <P extends HaContext['pools'][number]>(
-  { node, ha }: Pick<VmDraft, 'node' | 'ha'>,
-  pools: readonly P[],
-): P | undefined =>
-  pools.find(({ spec }) => spec.default && (spec.shared || !ha) && (node === '' || spec.nodes?.includes(node)));
+/** Returns the name of the default pool if the VM can use it. `pools` are those that the project may use. */
+export const findDefaultPoolName = (draft: StorageDraft, pools: HaContext['pools']): string | undefined =>
+  findDefaultPool(toRequest(draft), toCandidates(pools))?.name;
 
 /**
  * Returns the draft with the HA setting that the default pool implies, unless the user has chosen one. The request then
  * states the setting, so that the VM gets what the form shows.
  */
-export const withHaDefault = <Draft extends Pick<VmDraft, 'node' | 'ha' | 'pool' | 'disks' | 'devices'>>(
-  draft: Draft,
-  pools: HaContext['pools'],
-): Draft => {
-  const pool = draft.ha === null && draft.pool === '' ? findDefaultPool(draft, pools) : undefined;
-  if (pool === undefined) return draft;
-  return {
-    ...draft,
-    ha: !draft.devices?.length && pool.spec.shared && findHaProblem(draft, { pools, isAdmin: false }) === null,
-  };
+export const withHaDefault = <Draft extends StorageDraft>(draft: Draft, pools: HaContext['pools']): Draft => {
+  const pool = draft.ha === null && draft.pool === '' ? findDefaultPoolName(draft, pools) : undefined;
+  return pool === undefined
+    ? draft
+    : { ...draft, ha: isHaByDefault({ ...toRequest(draft), pool }, toCandidates(pools)) };
 };
 
 const listNames = (resources: readonly Pick<Selecting<SecurityGroup>, 'metadata'>[]): string =>

@@ -19,7 +19,7 @@ import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
 import { Skeleton } from '../../ui/skeleton';
 import { WarningText } from '../../ui/warning-text';
-import { describeLabelEffects, findDefaultPool, selects } from './create-vm-effects';
+import { describeLabelEffects, findDefaultPoolName, selects } from './create-vm-effects';
 import { Section } from './create-vm-sections';
 import { describeFencing } from './describe-vm';
 import type { VmDraft } from './vm-draft';
@@ -71,7 +71,9 @@ const HaCheckbox = ({ draft, problem }: { readonly draft: VmDraft; readonly prob
   const shared = useAllowedPools().filter(({ spec }) => spec.shared);
   // Without a choice or a default, the replica may pick any shared pool, so the text can describe only a single one.
   const pool =
-    findResource(shared, draft.pool) ?? findDefaultPool(draft, shared) ?? (shared.length === 1 ? shared[0] : undefined);
+    findResource(shared, draft.pool) ??
+    findResource(shared, findDefaultPoolName(draft, shared)) ??
+    (shared.length === 1 ? shared[0] : undefined);
   const description = ha && pool !== undefined ? describeFencing(pool) : 'HA stores the disks in a shared pool.';
   return (
     <>

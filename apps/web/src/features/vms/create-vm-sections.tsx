@@ -11,7 +11,7 @@ import { useAllowedPools, useDevices, useSavedSshKeys } from '../../lib/compute-
 import { useProject } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
-import { findDefaultPool } from './create-vm-effects';
+import { findDefaultPoolName } from './create-vm-effects';
 import type { LabeledChoice } from './image-choices';
 import type { VmDraft } from './vm-draft';
 import { PlacementFields } from './vm-fields';
@@ -160,13 +160,13 @@ export const AccessSection = () => {
 
 /** `draft` is the result of `withHaDefault`. */
 export const LocationSection = ({ draft }: { readonly draft: VmDraft }) => {
-  const defaultPool = findDefaultPool(draft, useAllowedPools());
+  const defaultPool = findDefaultPoolName(draft, useAllowedPools());
   const fallbackLabel = draft.ha
     ? 'Automatic (shared pool with the most free space)'
     : "Default (the host's local pool)";
   return (
     <div className="border-t border-line px-4 py-3">
-      <PlacementFields defaultPoolLabel={defaultPool ? `Default (${defaultPool.metadata.name})` : fallbackLabel} />
+      <PlacementFields defaultPoolLabel={defaultPool ? `Default (${defaultPool})` : fallbackLabel} />
     </div>
   );
 };

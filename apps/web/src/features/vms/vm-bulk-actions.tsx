@@ -17,7 +17,7 @@ import {
   Tags,
   Trash2,
 } from 'lucide-react';
-import { useState } from 'react';
+import { type ComponentProps, useState } from 'react';
 import type { BulkAction } from '../../components/bulk/bulk-action';
 import { BulkDialog, ItemList } from '../../components/bulk/bulk-dialog';
 import type { Selection } from '../../components/bulk/selection';
@@ -78,6 +78,7 @@ const toLabelChanges = (text: string): Record<string, string | null> =>
   );
 
 const NOT_POSSIBLE = 'This is not possible for any selected VM.';
+const NO_ROLE_FOR_ANY = 'You do not have the developer role in the project of any selected VM.';
 const NO_ROLE = "You do not have the developer role in this VM's project.";
 /** The first actions are buttons, and the others are in the menu. */
 const BUTTON_COUNT = 2;
@@ -182,10 +183,10 @@ type Request = { readonly action: VmBulkAction; readonly vms: readonly Vm[] };
 /** Keep this component mounted while nothing is selected, so that the dialog can show the result. */
 export const VmBulkActions = ({ selection }: { readonly selection: Selection<Vm> }) => {
   const roles = useRoles();
-  const disabledReason = usePageContext().disabledReasonFor('developer');
   const [request, setRequest] = useState<Request | null>(null);
-  const [protectedNames, setProtectedNames] = useState<readonly string[] | null>(null);
-  const manageable = selection.selected.filter(({ metadata }) => canManageProject(roles, metadata.project));
+  const [vmsToProtect, setVmsToProtect] = useState<readonly Vm[] | null>(null);
+  const roleReason = useManageableNames(selection.selected).length === 0 ? NO_ROLE_FOR_ANY : null;
+  const disabledReason = usePageContext().disabledReasonFor('developer') ?? roleReason;
   const offered = ACTIONS.filter(({ planned }) => roles.role !== 'member' || planned !== 'migrate');
   const items = offered.map((action) => {
     const { verb, icon, planned } = action;
@@ -193,7 +194,7 @@ export const VmBulkActions = ({ selection }: { readonly selection: Selection<Vm>
       label: `${verb}…`,
       icon,
       isDanger: planned === 'delete',
-      disabledReason: disabledReason ?? (manageable.length === 0 ? NOT_POSSIBLE : null),
+      disabledReason,
       onSelect: () => setRequest({ action, vms: selection.selected }),
     };
   });
@@ -210,15 +211,15 @@ export const VmBulkActions = ({ selection }: { readonly selection: Selection<Vm>
           <Button
             size="small"
             icon={ShieldCheck}
-            disabledReason={disabledReason ?? (manageable.length === 0 ? NOT_POSSIBLE : null)}
-            onClick={() => setProtectedNames(manageable.map(getFullName))}
+            disabledReason={disabledReason}
+            onClick={() => setVmsToProtect(selection.selected)}
           >
             Protect…
           </Button>
           <ActionMenu name="the selected VMs" actions={items.slice(BUTTON_COUNT)} />
         </div>
       )}
-      {protectedNames && <ProtectDialog names={protectedNames} onClose={() => setProtectedNames(null)} />}
+      {vmsToProtect && <BulkProtectDialog vms={vmsToProtect} onClose={() => setVmsToProtect(null)} />}
       {request && <VmBulkDialog {...request} selection={selection} onClose={() => setRequest(null)} />}
     </>
   );
@@ -226,10 +227,15 @@ export const VmBulkActions = ({ selection }: { readonly selection: Selection<Vm>
 
 type DialogProps = Request & { readonly selection: Selection<Vm>; readonly onClose: () => void };
 
+/** A plan is rejected as a whole if it names a VM in whose project the user is not a developer. */
+const useManageableNames = (vms: readonly Vm[]): string[] => {
+  const roles = useRoles();
+  return vms.filter(({ metadata }) => canManageProject(roles, metadata.project)).map(getFullName);
+};
+
 /** Returns the selected VMs to which an action applies, and a line for each of them and for each VM that is left out. */
 const useBulkPlan = (vms: readonly Vm[], action: object | null, isStarted: boolean) => {
-  const roles = useRoles();
-  const names = vms.filter(({ metadata }) => canManageProject(roles, metadata.project)).map(getFullName);
+  const names = useManageableNames(vms);
   const input = PlanVmActionInputSchema.safeParse({ names, action }).data;
   // The list must not change while the user confirms it, so the plan is not followed.
   const options = { enabled: !isStarted, staleTime: Number.POSITIVE_INFINITY, gcTime: 0, retry: false };
@@ -244,6 +250,23 @@ const useBulkPlan = (vms: readonly Vm[], action: object | null, isStarted: boole
   });
   const included = rows.filter(({ error }) => error === undefined);
   return { query, included, leftOut: rows.filter((row) => !included.includes(row)) };
+};
+
+const LeftOut = ({ rows }: Pick<ComponentProps<typeof ItemList>, 'rows'>) =>
+  rows.length > 0 && (
+    <>
+      <h3 className="font-semibold">Left out</h3>
+      <ItemList label="Left out" rows={rows} />
+    </>
+  );
+
+const BulkProtectDialog = ({ vms, onClose }: Pick<DialogProps, 'vms' | 'onClose'>) => {
+  const { included, leftOut } = useBulkPlan(vms, null, false);
+  return (
+    <ProtectDialog names={included.map(({ name }) => name)} onClose={onClose}>
+      <LeftOut rows={leftOut} />
+    </ProtectDialog>
+  );
 };
 
 const VmBulkDialog = ({ action: { field, run, word, planned, ...action }, vms, selection, onClose }: DialogProps) => {
@@ -262,12 +285,7 @@ const VmBulkDialog = ({ action: { field, run, word, planned, ...action }, vms, s
     <>
       <ReadFailure error={query.error} subject="The preview" />
       {included.length > 0 && <ItemList label="Selected items" rows={included} />}
-      {leftOut.length > 0 && (
-        <>
-          <h3 className="font-semibold">Left out</h3>
-          <ItemList label="Left out" rows={leftOut} />
-        </>
-      )}
+      <LeftOut rows={leftOut} />
     </>
   );
   const count = `${leftOut.length > 0 ? `${included.length} of ` : ''}${formatPlural(vms.length, 'VM')}`;

@@ -1,5 +1,5 @@
 import { UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
-import { getBlockedReason, isOff } from '@quorate/core/descriptions/blocked-operations';
+import { getBlockedReason } from '@quorate/core/descriptions/blocked-operations';
 import { PASSTHROUGH_LIMITS } from '@quorate/core/placement/device-assignment';
 import { Plus, Unplug } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
@@ -14,6 +14,7 @@ import { toNameOption, toUpdateInput } from '../../lib/resources';
 import { Button } from '../../ui/button';
 import { DataTable } from '../../ui/data-table';
 import { Panel } from '../../ui/panel';
+import { useVmPlan } from './vm-plan';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
 type Option = { readonly value: string; readonly label: string };
@@ -36,7 +37,7 @@ export const VmDevicesPanel = ({ vm }: { readonly vm: Vm }) => {
     <Button
       size="small"
       icon={Plus}
-      disabledReason={editReason ?? (vm.spec.ha ? 'An HA VM cannot have devices.' : nodeReason)}
+      disabledReason={editReason ?? nodeReason}
       onClick={() => setDialog(<AddDeviceDialog {...props} options={options} />)}
     >
       Add device
@@ -57,7 +58,7 @@ export const VmDevicesPanel = ({ vm }: { readonly vm: Vm }) => {
             <Button
               size="small"
               aria-label={`Remove device ${name}`}
-              disabledReason={editReason ?? (isOff(vm) ? null : 'Stop the VM first.')}
+              disabledReason={editReason}
               onClick={() => setDialog(<RemoveDeviceDialog {...props} slot={slot} />)}
             >
               Remove…
@@ -73,12 +74,14 @@ export const VmDevicesPanel = ({ vm }: { readonly vm: Vm }) => {
 
 const AddDeviceDialog = ({ vm, options, onClose }: Props & { readonly options: readonly Option[] }) => {
   const api = useApi();
-  const { form, control } = useApiForm({
+  const withDevice = (name: string, boot: boolean) => [...(vm.spec.devices ?? []), { name, boot }];
+  const { form, control, values } = useApiForm({
     schema: UpdateVmInputSchema,
     defaultValues: { device: options[0]?.value ?? '', boot: false },
-    toInput: ({ device, boot }) => toRequest(vm, [...(vm.spec.devices ?? []), { name: device, boot }]),
+    toInput: ({ device, boot }) => toRequest(vm, withDevice(device, boot)),
     fields: { devices: 'device' },
   });
+  const plan = useVmPlan(vm, { type: 'set-devices', devices: withDevice(values.device, values.boot) });
   const add = useComputeMutation({
     run: api.vms.update.mutate,
     onSuccess: onClose,
@@ -90,6 +93,7 @@ const AddDeviceDialog = ({ vm, options, onClose }: Props & { readonly options: r
       description={`The VM gets the device at its next start. ${PASSTHROUGH_LIMITS}`}
       verb="Add"
       icon={Plus}
+      disabledReason={plan.disabledReason}
       mutation={add}
       errorTitle="Failed to add the device"
       onSubmit={(input) => add.mutate(input)}
@@ -99,24 +103,29 @@ const AddDeviceDialog = ({ vm, options, onClose }: Props & { readonly options: r
       <FormCheckbox control={control} name="boot">
         Boot from this device
       </FormCheckbox>
+      {plan.content}
     </FormDialog>
   );
 };
 
 const RemoveDeviceDialog = ({ vm, slot, onClose }: Props & { readonly slot: number }) => {
   const { devices = [] } = vm.spec;
+  const remaining = devices.toSpliced(slot, 1);
+  const plan = useVmPlan(vm, { type: 'set-devices', devices: remaining });
   return (
     <ConfirmDialog
       title={`Remove device ${devices[slot]?.name} from ${vm.metadata.fullName}?`}
       verb="Remove"
       icon={Unplug}
+      disabledReason={plan.disabledReason}
       request={(api) => api.vms.update.mutate}
-      input={toRequest(vm, devices.toSpliced(slot, 1))}
+      input={toRequest(vm, remaining)}
       refresh="compute"
       errorTitle="Failed to remove the device"
       onClose={onClose}
     >
       <p>Another VM can then get the hardware, with all data that is stored on it.</p>
+      {plan.content}
     </ConfirmDialog>
   );
 };

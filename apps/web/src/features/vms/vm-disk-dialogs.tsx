@@ -17,6 +17,7 @@ import { pickEdited } from '../../lib/edit';
 import { formatBytes } from '../../lib/format';
 import { toNameOption } from '../../lib/resources';
 import { DISK_MESSAGE, gibToBytes, MIB } from './vm-draft';
+import { useVmPlan } from './vm-plan';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };
 type DiskProps = Props & { readonly disk: ListedDisk };
@@ -180,15 +181,17 @@ export const EditDiskDialog = ({
 };
 
 /** Detaches an attached disk, or attaches an unused disk. */
-export const DiskAttachmentDialog = ({ vm, disk: { slot, isAttached, bus }, onClose }: DiskProps) => {
+export const DiskAttachmentDialog = ({ vm, disk: { slot, isAttached }, onClose }: DiskProps) => {
   const name = vm.metadata.fullName;
   const verb = isAttached ? 'Detach' : 'Attach';
+  const plan = useVmPlan(vm, { type: isAttached ? 'detach-disk' : 'attach-disk', disk: slot });
   return (
     <ConfirmDialog
       title={`${verb} disk ${slot} of ${name}?`}
       verb={verb}
       icon={isAttached ? Unplug : Plus}
       variant={isAttached ? 'danger' : 'primary'}
+      disabledReason={plan.disabledReason}
       request={(api) => api.vms[isAttached ? 'detachDisk' : 'attachDisk'].mutate}
       input={{ name, disk: slot }}
       refresh="compute"
@@ -199,8 +202,8 @@ export const DiskAttachmentDialog = ({ vm, disk: { slot, isAttached, bus }, onCl
         {isAttached
           ? 'If the VM is running, unmount the disk in the guest first. The VM keeps the data as an unused disk.'
           : 'The disk gets the same slot and serial number as before.'}
-        {bus === 'sata' && ' SATA disks cannot be hot-plugged, so the change applies at the next start.'}
       </p>
+      {plan.content}
     </ConfirmDialog>
   );
 };
@@ -208,12 +211,14 @@ export const DiskAttachmentDialog = ({ vm, disk: { slot, isAttached, bus }, onCl
 export const DeleteDiskDialog = ({ vm, disk: { slot, sizeBytes }, onClose }: DiskProps) => {
   const name = vm.metadata.fullName;
   const [expectedId] = useState(vm.metadata.id);
+  const plan = useVmPlan(vm, { type: 'delete-disk', disk: slot });
   return (
     <ConfirmDialog
       title={`Delete disk ${slot} of ${name}?`}
       name={name}
       verb="Delete disk"
       icon={Trash2}
+      disabledReason={plan.disabledReason}
       request={(api) => api.vms.deleteDisk.mutate}
       input={{ name, disk: slot, confirm: name, expectedId }}
       refresh="compute"
@@ -221,6 +226,7 @@ export const DeleteDiskDialog = ({ vm, disk: { slot, sizeBytes }, onClose }: Dis
       onClose={onClose}
     >
       <p>This permanently deletes all data on this {formatBytes(sizeBytes)} disk.</p>
+      {plan.content}
     </ConfirmDialog>
   );
 };

@@ -9,7 +9,7 @@ import {
   type ListedDisk,
   listVmDisks,
 } from '@quorate/core/descriptions/vm-disks';
-import { DISK_BUSES, FIRST_DISK_SLOT } from '@quorate/core/vms/vm-disks';
+import { DISK_BUSES } from '@quorate/core/vms/vm-disks';
 import { Disc3, Plus } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { ClusterLink, RowButton } from '../../components/compute-components';
@@ -73,16 +73,13 @@ export const DisksPanel = ({ vm }: Props) => {
     },
     {
       label: disk.isAttached ? 'Detach…' : 'Attach…',
-      disabledReason: disk.slot === FIRST_DISK_SLOT ? 'The system disk cannot be detached.' : editReason,
+      disabledReason: editReason,
       onSelect: () => setDialog(<DiskAttachmentDialog {...props} disk={disk} />),
     },
     {
       label: 'Delete…',
       isDanger: true,
-      disabledReason:
-        disk.isAttached || disk.isPending
-          ? 'Only an unused disk can be deleted.'
-          : (jobReason ?? getBlockedReason(vm, 'delete')),
+      disabledReason: jobReason,
       onSelect: () => setDialog(<DeleteDiskDialog {...props} disk={disk} />),
     },
   ];

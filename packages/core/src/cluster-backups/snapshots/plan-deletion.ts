@@ -1,5 +1,6 @@
 /** Checks a user's request to delete a snapshot, and lists the affected copies. */
 
+import { pluralize } from '../../text/format';
 import { findNewestVerified } from './newest-verified';
 import type { Snapshot } from './reports';
 
@@ -38,4 +39,22 @@ export const planDeletion = (
         ? null
         : `${request.name} is the latest verified backup, and this would delete its last verified copy`,
   };
+};
+
+/** Describes the deletion of all copies of a snapshot. `snapshots` are all snapshots of the cluster, newest first. */
+export const describeDeletion = (snapshots: readonly Snapshot[], { name, copies }: Snapshot) => {
+  const { from, rejection } = planDeletion(snapshots, { name, replica: null });
+  const offline = copies.filter(({ isReachable, isReplicaRemoved }) => !isReachable && !isReplicaRemoved);
+  const remaining = snapshots.filter(
+    (other) => other.name !== name && other.state === 'verified' && other.isOfThisCluster,
+  );
+  const effects = [
+    `The backup file and its manifest will be deleted from ${from.join(', ')}. You can undelete the backup during the recovery period, unless that period is set to 0.`,
+    ...offline.map(({ replica }) => `${replica} is offline. Its copy will be deleted when it reconnects.`),
+    ...(rejection === null ? [] : ['This is the latest verified backup.']),
+    remaining[0] === undefined
+      ? 'No verified backups will remain.'
+      : `${pluralize(remaining.length, 'verified backup')} will remain. The latest is ${remaining[0].name}.`,
+  ];
+  return { effects, requiresForce: rejection !== null };
 };

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { listUnverifiedSafetyBackups, planCopies } from './plan-copies';
-import { planDeletion } from './plan-deletion';
+import { describeDeletion, planDeletion } from './plan-deletion';
 import type { Snapshot } from './reports';
 import { formatSnapshotName } from './snapshot-name';
 
@@ -99,6 +99,33 @@ describe('planCopies', () => {
     expect(
       planCopies([snapshot(1, { 's3:b': { state: 'verified' }, n3: {} })], makeInput()).map(({ from }) => from),
     ).toEqual(['n3']);
+  });
+});
+
+describe('describeDeletion', () => {
+  const verified = { state: 'verified' } as const;
+  const newest = snapshot(3, { n1: verified });
+  const older = snapshot(2, { n1: verified, n2: { isReachable: false } });
+
+  it('names the offline replicas and the backups that remain', () => {
+    expect(describeDeletion([newest, older], older)).toEqual({
+      effects: [
+        expect.stringContaining('will be deleted from n1, n2.'),
+        'n2 is offline. Its copy will be deleted when it reconnects.',
+        `1 verified backup will remain. The latest is ${name(3)}.`,
+      ],
+      requiresForce: false,
+    });
+  });
+
+  it('requires force for the latest verified backup, and counts no unverified or foreign backup', () => {
+    const foreign = snapshot(4, { n1: verified }, { isOfThisCluster: false });
+    const all = [foreign, newest, snapshot(1, { n1: {} })];
+    expect(describeDeletion(all, newest)).toEqual({
+      effects: [expect.any(String), 'This is the latest verified backup.', 'No verified backups will remain.'],
+      requiresForce: true,
+    });
+    expect(describeDeletion(all, foreign).requiresForce).toBe(false);
   });
 });
 

@@ -248,6 +248,7 @@ describe('createBackups', () => {
   it('deletes on all replicas without waiting for unreachable ones', async () => {
     const replicas = [...reachableReplicas('n1'), { name: 'n2', isReachable: false, isLeader: false }];
     const { backups, wishes: deletionRequests } = setUp([found('n1', 1), found('n2', 1)], replicas);
+    expect((await backups.planRemoval(name(1), mutation.signal)).effects.join()).toContain('n2 is offline');
     expect(await backups.remove({ name: name(1), replica: null, force: false }, mutation)).toEqual({
       deleted: ['n1'],
       waiting: ['n2'],

@@ -17,7 +17,7 @@ import {
   selectStatusSnapshots,
 } from '@quorate/core/cluster-backups/snapshots/merge-copies';
 import { isOffSite, isSameBucket } from '@quorate/core/cluster-backups/snapshots/off-site-location';
-import { planDeletion } from '@quorate/core/cluster-backups/snapshots/plan-deletion';
+import { describeDeletion, planDeletion } from '@quorate/core/cluster-backups/snapshots/plan-deletion';
 import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { AppError } from '@quorate/core/errors/app-error';
 import { advice, step } from '@quorate/core/steps/advice';
@@ -94,6 +94,9 @@ export const createBackups = (deps: BackupsDeps) => ({
       });
     return enqueue(deps, { kind: 'backup.fetch', payload: { name }, chooseReplica }, mutation);
   },
+  /** Describes what `remove` would do to all copies. Throws `NOT_FOUND`. */
+  planRemoval: async (name: string, signal: AbortSignal) =>
+    describeDeletion(await listClusterSnapshots(deps, signal), await requireSnapshot(deps, name, signal)),
   /**
    * Requests the deletion of a snapshot, and waits briefly for the reachable replicas.
    * @throws AppError `NOT_FOUND` if there is no such copy, or `CONFLICT` if the deletion requires `force`.

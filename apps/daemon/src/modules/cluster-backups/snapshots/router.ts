@@ -9,6 +9,7 @@ import {
   ListSnapshotsInputSchema,
   ListSnapshotsOutputSchema,
   PurgeSnapshotOutputSchema,
+  SnapshotDeletionPlanSchema,
   SnapshotDownloadSchema,
   SnapshotInputSchema,
   SnapshotJobOutputSchema,
@@ -108,6 +109,19 @@ const removeSnapshot = adminProcedure
     ctx.audit.change({ target: input.name, before: { copies: [...result.deleted, ...result.waiting] } });
     return result;
   });
+
+const planRemoval = viewerProcedure
+  .meta({
+    rest: {
+      method: 'GET',
+      path: '/v1/backups/{name}/delete/plan',
+      summary: 'Preview the deletion of a cluster backup from all replicas',
+      tag: 'backups',
+    },
+  })
+  .input(SnapshotInputSchema.strict())
+  .output(SnapshotDeletionPlanSchema)
+  .query(({ ctx, input, signal }) => ctx.services.backups.planRemoval(input.name, signal ?? ctx.closing));
 
 const listDeleted = viewerProcedure
   .meta({
@@ -234,6 +248,7 @@ export const backupsRouter = t.router({
   create: takeSnapshot,
   verify: verifySnapshot,
   fetch: fetchSnapshot,
+  planRemoval,
   remove: removeSnapshot,
   listDeleted,
   undelete: undeleteSnapshot,

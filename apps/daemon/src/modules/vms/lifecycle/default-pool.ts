@@ -4,6 +4,7 @@ import type { VmRequestSpec } from '@quorate/core/api/vm-spec';
 import { findMissingCapabilities, getRequiredCapabilities } from '@quorate/core/placement/capabilities';
 import type { ProjectSpec } from '@quorate/core/projects/project';
 import { isAllowed } from '@quorate/core/projects/project-limits';
+import { findDefaultPool, isHaByDefault } from '@quorate/core/vms/new-vm-storage';
 import { compileRules, type PlacementRules } from '@quorate/core/vms/placement-rules';
 import type { KnownPool } from '../../storage/pools/deps';
 import type { PlacementState } from '../placement/placement-state';
@@ -15,6 +16,8 @@ type NewVm = {
   readonly placement?: PlacementRules | undefined;
 };
 
+export const toCandidatePool = (pool: KnownPool) => ({ ...pool, name: pool.place.name });
+
 /**
  * Returns the default pool, or undefined if there is none, if the project may not use it, or if none of its nodes is the
  * requested node, matches the required node selectors and supports the VM's hardware.
@@ -22,18 +25,15 @@ type NewVm = {
  * The state of the pool and its nodes is ignored. During an outage the request must fail, because it would otherwise
  * create a VM without HA on a local disk.
  */
-const findDefaultPool = (
-  { node: requestedNode }: Pick<VmRequestSpec, 'node'>,
-  { cluster, limits, settings, placement }: NewVm,
-): KnownPool | undefined => {
-  const pool = cluster.pools.find(({ isDefault }) => isDefault);
-  if (pool === undefined || !isAllowed(limits.pools, pool.place.name)) return undefined;
+const findUsableDefaultPool = (request: VmRequestSpec, { cluster, limits, settings, placement }: NewVm) => {
+  const pool = findDefaultPool(request, cluster.pools.map(toCandidatePool));
+  if (pool === undefined || !isAllowed(limits.pools, pool.name)) return undefined;
   const selectors = compileRules(placement).nodeSelectors.filter(({ isRequired }) => isRequired);
   const capabilities = getRequiredCapabilities(settings);
   const hasSuitableNode = cluster.nodes.some(
     (node) =>
       pool.nodes.includes(node.name) &&
-      (requestedNode ?? node.name) === node.name &&
+      (request.node ?? node.name) === node.name &&
       selectors.every(({ matches }) => matches(node.labels)) &&
       findMissingCapabilities(node, capabilities) === null,
   );
@@ -50,12 +50,13 @@ export const applyDefaultPool = async (
   request: VmRequestSpec,
   vm: NewVm & { readonly findHaProblem: (pool: KnownPool) => Promise<string | null> },
 ): Promise<VmRequestSpec> => {
-  const pool = request.pool === undefined ? findDefaultPool(request, vm) : undefined;
+  const pool = request.pool === undefined ? findUsableDefaultPool(request, vm) : undefined;
   if (pool === undefined) return request;
-  const supportsHa = async (candidate: KnownPool) => candidate.isShared && (await vm.findHaProblem(candidate)) === null;
-  if (request.ha && !(await supportsHa(pool))) return request;
+  const isSafe = async (candidate: KnownPool) => (await vm.findHaProblem(candidate)) === null;
+  const inPool = { ...request, pool: pool.name };
+  if (request.ha) return (await isSafe(pool)) ? inPool : request;
   const dataPools = vm.cluster.pools.filter(({ place }) => request.disks?.some((disk) => disk.pool === place.name));
-  if (request.devices?.length) return { ...request, pool: pool.place.name };
-  const ha = request.ha ?? (await Promise.all([pool, ...dataPools].map(supportsHa))).every(Boolean);
-  return { ...request, pool: pool.place.name, ha };
+  const used = [pool, ...dataPools.map(toCandidatePool)];
+  const ha = request.ha ?? (isHaByDefault(inPool, used) && (await Promise.all(used.map(isSafe))).every(Boolean));
+  return { ...inPool, ha };
 };

@@ -44,16 +44,18 @@ const attach = async (task: CommittingTask, spec: VmSpec, { slot }: SlottedDisk)
   await failIfRejected(task, { then: 'keep', outcome }, task.call(vmCalls.apply, { ...task.fenced, spec }));
 };
 
+export const diskInUseError = (name: string, slot: number): AppError =>
+  new AppError('IN_USE', {
+    message: `the guest of VM ${name} has not released disk ${slot} yet`,
+    hint: `Unmount the disk in the guest, or run "quorate vm reboot ${name}". Then repeat the request.`,
+  });
+
 /** Sends a spec in which the disk is not attached, and throws `IN_USE` unless the disk is then closed. */
 const requireReleased = async (deps: VmsDeps, { record, call, fenced, run }: TaskContext, disk: SlottedDisk) => {
   const otherSlots = getAttachedSlots(record.spec).filter((slot) => slot !== disk.slot);
   const spec = withDisks(record.spec, getAllDisks(record.spec), otherSlots);
   const { pendingDiskSlots } = await call(vmCalls.apply, { ...fenced, spec });
-  if (pendingDiskSlots?.includes(disk.slot))
-    throw new AppError('IN_USE', {
-      message: `the guest of VM ${spec.name} has not released disk ${disk.slot} yet`,
-      hint: `Unmount the disk in the guest, or run "quorate vm reboot ${spec.name}". Then repeat the request.`,
-    });
+  if (pendingDiskSlots?.includes(disk.slot)) throw diskInUseError(spec.name, disk.slot);
   await requireClosedDisks(deps, { record, disks: [disk] }, run.signal);
 };
 

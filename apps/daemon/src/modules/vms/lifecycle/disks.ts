@@ -8,10 +8,12 @@ import { requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore
 import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
 import { getVolumePrefix, MAX_DISKS, type VmSpec } from '@quorate/core/vms/vm';
 import {
+  DISK_BUSES,
   FIRST_DISK_SLOT,
   findDisk,
   getAllDisks,
   getAttachedSlots,
+  getDiskBus,
   getSnapshotSlots,
   type SlottedDisk,
   withChangedDisk,
@@ -49,6 +51,13 @@ const toChange = (record: VmRecord, spec: VmSpec): ChangePlan => ({
   audited: toAuditedChange(record, spec),
 });
 
+const toAttachmentChange = (record: VmRecord, slot: number, attachedSlots: readonly number[]): ChangePlan => {
+  const { spec } = record;
+  const { label, canHotPlug } = DISK_BUSES[getDiskBus(spec, requireDisk(spec, slot))];
+  const notes = canHotPlug ? [] : [`${label} disks cannot be hot-plugged, so the change applies at the next start.`];
+  return { ...toChange(record, withDisks(spec, getAllDisks(spec), attachedSlots)), effects: { notes } };
+};
+
 /** Returns the spec without the disk in a slot. */
 export const withoutDisk = (spec: VmSpec, slot: number): VmSpec =>
   withDisks(
@@ -79,8 +88,7 @@ export const createDiskOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
     attachDisk: defineChange('vm.edit', (record, { disk }: VmDiskInput) => {
       const { spec } = record;
       requireRestoreComplete(spec);
-      const attachedSlots = [...getAttachedSlots(spec), requireDisk(spec, disk).slot];
-      return toChange(record, withDisks(spec, getAllDisks(spec), attachedSlots));
+      return toAttachmentChange(record, disk, [...getAttachedSlots(spec), disk]);
     }),
     detachDisk: defineChange('vm.edit', (record, { disk }: VmDiskInput) => {
       const { spec } = record;
@@ -91,7 +99,7 @@ export const createDiskOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
         });
       requireRestoreComplete(spec);
       const attachedSlots = getAttachedSlots(spec).filter((slot) => slot !== disk);
-      return toChange(record, withDisks(spec, getAllDisks(spec), attachedSlots));
+      return toAttachmentChange(record, disk, attachedSlots);
     }),
     editDisk: defineChange('vm.edit', (record, input: EditVmDiskInput) => {
       const current = requireDisk(record.spec, input.disk);

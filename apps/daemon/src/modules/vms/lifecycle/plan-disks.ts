@@ -1,16 +1,20 @@
 /** Validates requests for new disks, both for a new VM and for a disk that is added later. */
 
+import assert from 'node:assert/strict';
 import type { DiskRequest } from '@quorate/core/api/vm-disks';
 import type { DiskSpec, VmRequestSpec } from '@quorate/core/api/vm-spec';
 import { AppError } from '@quorate/core/errors/app-error';
-import { ALLOW_ALL, type ProjectSpec } from '@quorate/core/projects/project';
+import type { ProjectSpec } from '@quorate/core/projects/project';
+import { isAllowed } from '@quorate/core/projects/project-limits';
 import { toBytes } from '@quorate/core/resources/size';
+import { findHaStorageProblem } from '@quorate/core/vms/new-vm-storage';
 import { type DiskLimits, getSlot, type PoolLocation, type VmDisk, type VmSpec } from '@quorate/core/vms/vm';
 import { DISK_BUSES, FIRST_DISK_SLOT, getDiskBus, getDiskSerial } from '@quorate/core/vms/vm-disks';
 import { getVmSettings, type SomeVmSettings } from '@quorate/core/vms/vm-settings';
 import { getDefaultPool } from '../../resources/admission/admission';
 import type { PlacementState } from '../placement/placement-state';
 import type { VmsDeps } from '../state/deps';
+import { toCandidatePool } from './default-pool';
 import { getMinDiskBytes, requireDiskFits, requireImage } from './new-vm-image';
 
 const EMPTY_DISK_BYTES = 2 ** 30;
@@ -178,17 +182,22 @@ export const planNewVmDisks = async (
  * if an HA VM would not get a shared pool.
  */
 export const choosePool = async (
-  { pool: name, ha }: VmRequestSpec,
+  request: VmRequestSpec,
   cluster: PlacementState,
   limits: ProjectSpec,
 ): Promise<PoolLocation> => {
+  if (!request.ha) return cluster.pool(request.pool ?? getDefaultPool(limits)).place;
+  const pools = cluster.pools
+    .map(toCandidatePool)
+    .filter(({ name }) => name === request.pool || isAllowed(limits.pools, name));
+  const problem = findHaStorageProblem(request, pools);
+  if (problem !== null)
+    throw new AppError('INVALID_INPUT', {
+      message: problem,
+      hint: 'Use a shared pool. An administrator can set up replicated storage on three hosts with "quorate storage enable", or connect a storage server with "quorate storage create --shared".',
+    });
   const chosen =
-    name !== undefined || !ha
-      ? cluster.pool(name ?? getDefaultPool(limits))
-      : await cluster.findEmptiestSharedPool(limits.pools);
-  if (chosen !== undefined && (chosen.isShared || !ha)) return chosen.place;
-  throw new AppError('INVALID_INPUT', {
-    message: `high availability requires a shared storage pool, but ${chosen === undefined ? `the ${limits.pools.includes(ALLOW_ALL) ? 'cluster' : 'project'} has none` : `pool ${chosen.place.name} is not shared`}`,
-    hint: 'Use a shared pool. An administrator can set up replicated storage on three hosts with "quorate storage enable", or connect a storage server with "quorate storage create --shared".',
-  });
+    request.pool === undefined ? await cluster.findEmptiestSharedPool(limits.pools) : cluster.pool(request.pool);
+  assert(chosen, 'the project may use a shared pool');
+  return chosen.place;
 };

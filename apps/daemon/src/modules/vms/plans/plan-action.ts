@@ -4,6 +4,7 @@ import { getBlockedReason, type VmOperation } from '@quorate/core/descriptions/b
 import { AppError } from '@quorate/core/errors/app-error';
 import { toFullName } from '@quorate/core/resources/names';
 import type { ApiServices } from '../../../platform/rpc/services';
+import { diskInUseError } from '../lifecycle/disk-tasks';
 import { type Caller, dryRun, toPlan } from './dry-run';
 
 type Services = Pick<ApiServices, 'vmBackups' | 'vms'>;
@@ -21,6 +22,7 @@ const STATE_DEPENDENT: Partial<Record<VmAction['type'], VmOperation>> = {
   snapshot: 'snapshot',
   revert: 'snapshot',
   backup: 'snapshot',
+  'delete-disk': 'resize',
 };
 
 const listEffects = async (
@@ -53,6 +55,19 @@ const listEffects = async (
       return dryRun(caller, (context) => vms.snapshot({ ...action, name }, context));
     case 'revert':
       return dryRun(caller, (context) => vms.revert({ ...action, name }, context));
+    case 'attach-disk':
+      return dryRun(caller, (context) => vms.attachDisk({ name, disk: action.disk }, context));
+    case 'detach-disk':
+      return dryRun(caller, (context) => vms.detachDisk({ name, disk: action.disk }, context));
+    case 'delete-disk': {
+      const { disk } = action;
+      // The request is accepted, and its job then fails on the host.
+      const { unusedDisks } = (await vms.get(name, caller.signal)).status;
+      if (unusedDisks?.some(({ slot, isPending }) => slot === disk && isPending)) throw diskInUseError(name, disk);
+      return dryRun(caller, (context) => vms.deleteDisk({ name, disk, confirm: name }, context));
+    }
+    case 'set-devices':
+      return dryRun(caller, (context) => vms.update({ name, spec: { devices: action.devices } }, context));
     case 'clone': {
       const as = toFullName(action.as, (await vms.get(name, caller.signal)).metadata.project);
       return dryRun(caller, (context) => vms.clone({ ...action, name, as }, context));

@@ -2,7 +2,7 @@
 import type { Pool } from '@quorate/core/api/pools';
 import type { VmSummary } from '@quorate/core/api/vm-summary';
 import { getUsableMemoryBytes } from '@quorate/core/nodes/node';
-import { getAllDisks } from '@quorate/core/vms/vm-disks';
+import { getAllocatedDiskBytes } from '@quorate/core/vms/vm-disks';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import { ALL_PROJECTS } from '../../../platform/rpc/project-scope';
 import type { VmResource } from '../../resources/definitions/vm';
@@ -47,7 +47,7 @@ export const createVmSummary = (deps: VmsDeps) => {
       const state = getVmState(deps, vm);
       if (getSilence(deps, node) === null) summary.byState[state] = (summary.byState[state] ?? 0) + 1;
       else summary.stale += 1;
-      summary.storageBytes.allocated += sum(getAllDisks(spec).map(({ sizeBytes }) => sizeBytes));
+      summary.storageBytes.allocated += getAllocatedDiskBytes(spec);
       const usage = getUsage(deps, vm);
       summary.cpus.used += ((usage?.cpuPercent ?? 0) / 100) * spec.cpus;
       summary.memoryBytes.used += usage?.memoryBytes ?? 0;
