@@ -34,6 +34,7 @@ export const checks = [
   'lint',
   'lint:imports',
   'lint:stack',
+  'lint:steps',
   'lint:unused',
   'lint:terminology',
 ];

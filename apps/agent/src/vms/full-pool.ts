@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { appendFileSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { VmSpec, Volume } from '@quorate/core/vms/vm';
 import { getFileBytes } from '../etcd-reserve';
 import type { VmContext } from './deps';
@@ -26,7 +27,7 @@ export const isPoolFull = async ({ context }: Vm, volume: Volume): Promise<boole
 export const poolFullError = ({ record }: Vm, message: string): AppError =>
   new AppError('POOL_FULL', {
     message,
-    hint: `Free up space in the storage pool and retry, or migrate the VM to another pool with "quorate vm migrate ${record.spec.name} --pool NAME".`,
+    hint: advice`Free up space in the storage pool and retry, or migrate the VM to another pool with ${step('migrate-vm', record.spec.name, '--pool NAME')}.`,
   });
 
 /**

@@ -1,6 +1,8 @@
 /** Switches HA on or off for a running process. See "Switching HA on and off" in the DESIGN.md of the daemon's `vms/ha`. */
+
 import { dirname } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { readMount } from '@quorate/qemu/disk-access';
@@ -29,7 +31,7 @@ export const applyHaSetting = async (vm: ManagedVm, signal: AbortSignal): Promis
   if (obstacle !== null)
     throw new AppError('VM_STATE', {
       message: `VM ${record.spec.name} must be stopped before you can enable high availability, because ${obstacle}`,
-      hint: `Stop the VM with "quorate vm stop ${record.spec.name}".`,
+      hint: advice`Stop the VM with ${step('stop-vm', record.spec.name)}.`,
     });
   // The record is written first, so that the next agent resumes the claim.
   await saveSetting(vm, activeRun, true);

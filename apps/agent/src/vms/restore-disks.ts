@@ -1,6 +1,7 @@
 /** Finds the disks of a VM that still depend on a backup. Each disk's header or name decides that, and not a record. */
 
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { getRestoringDisks } from '@quorate/core/vm-backups/instant-restore';
 import type { VmSpec, Volume } from '@quorate/core/vms/vm';
 import type { SlottedDisk } from '@quorate/core/vms/vm-disks';
@@ -91,7 +92,7 @@ export const waitForRestoreSource = async ({ context, restore }: StartingVm, spe
       const reason = restore.getReport(spec)?.detail ?? 'no control plane host has provided access to the repository';
       throw new AppError('TIMEOUT', {
         message: `VM ${spec.name} is still being restored, and its backup is unavailable: ${reason}`,
-        hint: 'Check the backup repository with "quorate backup repository list".',
+        hint: advice`Check the backup repository with ${step('list-backup-repositories')}.`,
       });
     }
     await context.clock.sleep(SOURCE_POLL_MS, signal);

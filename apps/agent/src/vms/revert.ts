@@ -82,8 +82,14 @@ const getRevertedSpec = (spec: VmSpec, name: string): VmSpec => {
 const rethrowWith =
   (outcome: string, addedData: AppError['data'] = {}) =>
   (error: unknown): never => {
-    const { code, message, hint, data, cause } = toAppError(error);
-    throw new AppError(code, { message: `${outcome}: ${message}`, hint, data: { ...data, ...addedData }, cause });
+    const { code, message, hint, steps, data, cause } = toAppError(error);
+    throw new AppError(code, {
+      message: `${outcome}: ${message}`,
+      hint,
+      steps,
+      data: { ...data, ...addedData },
+      cause,
+    });
   };
 
 /** Runs the checks that are possible while the guest keeps running. */

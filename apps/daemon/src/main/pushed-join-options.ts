@@ -2,7 +2,9 @@
  * Applies a pushed join to a run of the replica. A pushed join is one that a cluster requested through this host's API
  * in order to adopt the host. It overrides the configuration, and its outcome is saved for the requester.
  */
+
 import { type AppError, errorChain } from '@quorate/core/errors/app-error';
+import { stepsOf } from '@quorate/core/steps/advice';
 import { systemClock } from '@quorate/kit/clock';
 import { readClusterCa } from '@quorate/pki/ca-files';
 import { finishPushedJoin, readPushedJoin, withPushedJoin } from '../modules/cluster/join/pushed-join';
@@ -58,7 +60,7 @@ const recordPushedJoinFailure = async (
   await finishPushedJoin(paths.dataDir, {
     phase: 'failed',
     nowMs: systemClock.now(),
-    error: { code: error.code, message, hint: error.hint },
+    error: { code: error.code, message, hint: error.hint, ...stepsOf(error) },
     lines: truncatedLines,
   });
 };

@@ -34,7 +34,7 @@ export const CheckList = <T extends Check>({
       const { icon: Icon, text } = TONE_STYLES[tone];
       const title = titles[check.id];
       const note = getNote(check);
-      const detail = <TextWithTimes text={capitalizeSentence(check.detail)} />;
+      const detail = <TextWithTimes text={capitalizeSentence(check.detail)} steps={check.steps} />;
       return (
         <li
           key={`${check.id} ${note} ${check.detail}`}
@@ -53,7 +53,7 @@ export const CheckList = <T extends Check>({
             {check.fix !== null && (
               <span className="text-sm">
                 <span className="font-medium">To fix: </span>
-                {check.fix}
+                <TextWithTimes text={check.fix} steps={check.steps} />
               </span>
             )}
           </div>

@@ -11,6 +11,7 @@ import { useComputeMutation, useJob, useRefreshCompute } from '../lib/compute-qu
 import { capitalizeSentence } from '../lib/format';
 import { pageLink, type VmTab } from '../lib/page-link';
 import { useIsMember } from '../lib/project-context';
+import { replaceSteps } from '../lib/replace-steps';
 import { Button } from '../ui/button';
 import { Notice } from '../ui/notice';
 import { ProgressBar } from '../ui/progress-bar';
@@ -18,6 +19,7 @@ import { FailureDetails, FailureNotice } from './failure-notice';
 import { getUncancelableReason } from './jobs/uncancelable-reason';
 import { usePageContext } from './page-context';
 import { PageLink } from './page-link';
+import { TextWithTimes } from './text-with-times';
 
 export const LINK_CLASSES = 'rounded-sm font-medium text-accent underline underline-offset-4';
 export const ENABLE_NODE_COMMAND = 'sudo quorated node enable';
@@ -93,10 +95,13 @@ type JobFailureProps = {
 };
 
 /** Shows the error of a failed job, with a hint and a link to the job. */
-export const JobFailure = ({ title, jobId, error: { code, message, hint }, children }: JobFailureProps) => (
+export const JobFailure = ({ title, jobId, error: { code, message, hint, steps }, children }: JobFailureProps) => (
   <Notice tone="critical" role="status" title={title}>
     <p className="wrap-anywhere">
-      {withFinalPeriod(capitalizeSentence(message))} <span className="text-soft">{hint ?? DASHBOARD_HINTS[code]}</span>
+      <TextWithTimes text={withFinalPeriod(capitalizeSentence(message))} steps={steps} />{' '}
+      <span className="text-soft">
+        {hint === undefined ? DASHBOARD_HINTS[code] : <TextWithTimes text={hint} steps={steps} />}
+      </span>
     </p>
     <div className="flex flex-wrap items-center gap-x-3 gap-y-2 text-xs">
       {children}
@@ -164,7 +169,7 @@ const describeProgress = (job: Job | undefined): string => {
   if (job?.phase === 'retrying' && job.error) return `${job.error.message}; retrying`;
   if (job?.isUndoing) return 'undoing the changes';
   if (job?.phase === 'running') return job.progress?.message ?? 'in progress';
-  return job?.waitsFor ? `waiting for ${job.waitsFor}` : 'queued';
+  return job?.waitsFor ? `waiting for ${replaceSteps(job.waitsFor, job.waitSteps)}` : 'queued';
 };
 
 /** Shows resource usage as text and as a bar. The bar changes color above 90%. */

@@ -3,7 +3,6 @@ import type { Step } from '@quorate/core/steps/step-schema';
 import { Fragment, type ReactNode } from 'react';
 import { formatRawAmounts } from '../lib/format';
 import { MEMBER_PATHS } from '../lib/page-link';
-import { replaceCommands } from '../lib/replace-commands';
 import { replaceSteps } from '../lib/replace-steps';
 import { useCurrentUser } from '../lib/session/session-context';
 import { getStepLink, type StepLink } from '../lib/step-links';
@@ -26,7 +25,7 @@ export const TextWithTimes = ({ text, steps = [] }: TextWithTimesProps) => {
   const links = steps.flatMap(({ action, target }) => (isAction(action) ? [getStepLink(action, target)] : []));
   // "page of web" must not match in "page of web2".
   const longestFirst = links.toSorted((a, b) => b.name.length - a.name.length);
-  return <LinkedText text={replaceCommands(replaceSteps(text, steps))} links={longestFirst} />;
+  return <LinkedText text={replaceSteps(text, steps)} links={longestFirst} />;
 };
 
 const LinkedText = ({ text, links }: { readonly text: string; readonly links: readonly StepLink[] }): ReactNode => {

@@ -6,7 +6,6 @@ import type { ErrorCode } from '@quorate/core/errors/codes';
 import { stepsOf } from '@quorate/core/steps/advice';
 import type { Step } from '@quorate/core/steps/step-schema';
 import { capitalizeSentence } from './format';
-import { replaceCommands } from './replace-commands';
 import { replaceSteps } from './replace-steps';
 
 /**
@@ -42,8 +41,8 @@ const fromAppError = (error: AppError): ApiFailure => {
   const { requestId = '' } = error.data;
   return {
     code: error.code,
-    message: toSentence(replaceCommands(replaceSteps(error.message, error.steps))),
-    hint: getDashboardHint(error.code) ?? replaceCommands(replaceSteps(error.hint, error.steps)),
+    message: toSentence(replaceSteps(error.message, error.steps)),
+    hint: getDashboardHint(error.code) ?? replaceSteps(error.hint, error.steps),
     ...stepsOf(error),
     requestId: String(requestId),
     ...((error.data.reason === NAME_TAKEN || error.code === 'USER_NAME_TAKEN') && { isNameTaken: true }),

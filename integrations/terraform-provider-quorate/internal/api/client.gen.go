@@ -195,6 +195,11 @@ type JobError struct {
 	Hint    *string   `json:"hint,omitempty"`
 	Message string    `json:"message"`
 	Stack   *string   `json:"stack,omitempty"`
+	Steps   *[]struct {
+		Action  string                    `json:"action"`
+		Command string                    `json:"command"`
+		Target  nullable.Nullable[string] `json:"target"`
+	} `json:"steps,omitempty"`
 }
 
 // LoadBalancer defines model for LoadBalancer.
@@ -422,8 +427,13 @@ type Problem struct {
 	Hint      string         `json:"hint"`
 	RequestId string         `json:"requestId"`
 	Status    int64          `json:"status"`
-	Title     string         `json:"title"`
-	Type      string         `json:"type"`
+	Steps     *[]struct {
+		Action  string                    `json:"action"`
+		Command string                    `json:"command"`
+		Target  nullable.Nullable[string] `json:"target"`
+	} `json:"steps,omitempty"`
+	Title string `json:"title"`
+	Type  string `json:"type"`
 }
 
 // ProjectScopedMetadata defines model for ProjectScopedMetadata.
@@ -803,6 +813,11 @@ type VmStatus struct {
 		Kind    string    `json:"kind"`
 		Message string    `json:"message"`
 		Stack   *string   `json:"stack,omitempty"`
+		Steps   *[]struct {
+			Action  string                    `json:"action"`
+			Command string                    `json:"command"`
+			Target  nullable.Nullable[string] `json:"target"`
+		} `json:"steps,omitempty"`
 	}] `json:"failure"`
 	Fencing       *string `json:"fencing,omitempty"`
 	HasGuestAgent bool    `json:"hasGuestAgent"`
@@ -947,6 +962,11 @@ type VmTask struct {
 type Warning struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
+	Steps   *[]struct {
+		Action  string                    `json:"action"`
+		Command string                    `json:"command"`
+		Target  nullable.Nullable[string] `json:"target"`
+	} `json:"steps,omitempty"`
 }
 
 // ImageCatalogsListParams defines parameters for ImageCatalogsList.

@@ -9,6 +9,7 @@
 import * as z from 'zod';
 import { JoinCheckSchema, JoinProgressSchema } from '../cluster/join-saga';
 import { MemberNameSchema } from '../cluster/member';
+import { StepsSchema } from '../steps/step-schema';
 
 const UrlInput = z
   .string()
@@ -22,6 +23,7 @@ export const FailureSchema = z.object({
   code: z.string().max(64),
   message: z.string().max(2_000),
   hint: z.string().max(2_000),
+  steps: StepsSchema,
 });
 export type Failure = z.infer<typeof FailureSchema>;
 

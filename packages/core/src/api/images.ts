@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { sizeSchema, toBytes, toSize } from '../resources/size';
-import { step } from '../steps/advice';
+import { advice, step } from '../steps/advice';
 import { Sha256Schema, Sha512Schema } from '../text/checksums';
 import {
   type ImageDefaults,
@@ -89,7 +89,7 @@ export const imageKind = defineKind({
   command: 'image',
   scope: 'project',
   names: { local: ImageNameSchema.regex(/^[^@]*$/, 'must not contain a project'), full: ImageNameSchema },
-  restoreRejection: `refers to an image file that backups do not include; use ${step('create-image')} instead`,
+  restoreRejection: advice`refers to an image file that backups do not include; use ${step('create-image')} instead`,
   example: { name: 'debian-13', spec: { file: 'debian-13.image', isPublic: true } },
   spec: ImageSpecSchema,
   updateSpec: z.strictObject({ isPublic: IsPublicSchema }),

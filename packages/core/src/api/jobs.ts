@@ -7,6 +7,7 @@ import { JobIdSchema } from '../jobs/job-id-schema';
 import { createNameSchema, RESERVED_KINDS, RESERVED_QUEUES } from '../jobs/job-names';
 import { JobPhaseSchema } from '../jobs/phase';
 import { RetryPolicySchema } from '../jobs/retry';
+import { StepsSchema } from '../steps/step-schema';
 import { DelaySchema, JobDurationSchema } from '../text/job-duration';
 import { JsonSchema } from '../text/json-value';
 import { ConsistencySchema, MaxAgeSchema } from './consistency';
@@ -121,6 +122,7 @@ export const JobSchema = z.object({
   replica: z.string().nullable(),
   /** A description of the replica or worker that a ready job is waiting for, or null if any worker can run the job. */
   waitsFor: z.string().nullable().default(null),
+  waitSteps: StepsSchema.describe('The next steps that `waitsFor` quotes as commands.'),
   /** True if the job is ready but cannot run, because no worker handles its kind or its replica is not a member. */
   isStranded: z.boolean().optional(),
   /** Percentage and status message. Null if the handler reports no progress. */

@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { BackendHealthSchema, LoadBalancerSpecSchema } from '../networks/load-balancer';
-import { step } from '../steps/advice';
+import { advice, step } from '../steps/advice';
 import { defineKind, type ResourceOf } from './resources';
 
 export const loadBalancerKind = defineKind({
@@ -11,7 +11,7 @@ export const loadBalancerKind = defineKind({
   noun: 'load balancer',
   command: 'network load-balancer',
   scope: 'project',
-  restoreRejection: `has an address and a port that may be in use now; use ${step('create-load-balancer')} instead`,
+  restoreRejection: advice`has an address and a port that may be in use now; use ${step('create-load-balancer')} instead`,
   example: { name: 'shop', spec: { port: 80, selector: 'app=web' } },
   spec: LoadBalancerSpecSchema,
   responseSpec: z.object(LoadBalancerSpecSchema.shape),

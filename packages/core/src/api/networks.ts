@@ -3,7 +3,7 @@
 import * as z from 'zod';
 import { NetworkModeSchema, ProbeSchema } from '../networks/network-report';
 import { NetworkRulesSchema } from '../networks/network-rules';
-import { step } from '../steps/advice';
+import { advice, step } from '../steps/advice';
 import { ForwardSchema } from '../vms/forward';
 import { MtuSchema, NetworkConfigSchema, VlanSchema } from '../vms/vm';
 import { defineKind, type ResourceOf } from './resources';
@@ -77,7 +77,7 @@ export const networkKind = defineKind({
   noun: 'network',
   command: 'network',
   scope: 'project',
-  restoreRejection: `has an address range that another network may now use; use ${step('create-network')} instead`,
+  restoreRejection: advice`has an address range that another network may now use; use ${step('create-network')} instead`,
   example: { name: 'office', spec: { cidr: '10.20.0.0/24', rules: { allow: ['api'], deny: ['192.168.0.0/16'] } } },
   spec: NetworkSpecSchema.prefault({}),
   updateSpec: UpdateSpecSchema,

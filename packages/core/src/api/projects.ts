@@ -4,7 +4,7 @@ import * as z from 'zod';
 import { BudgetStatusSchema, StoredBudgetsSchema } from '../projects/budgets';
 import { ProjectQuotaSchema, ProjectSpecSchema, ProjectUsageSchema } from '../projects/project';
 import { ProjectNameSchema } from '../resources/names';
-import { step } from '../steps/advice';
+import { advice, step } from '../steps/advice';
 import { defineKind, type ResourceOf } from './resources';
 
 export const projectKind = defineKind({
@@ -14,7 +14,7 @@ export const projectKind = defineKind({
   command: 'project',
   scope: 'cluster',
   names: { local: ProjectNameSchema, full: ProjectNameSchema },
-  restoreRejection: `grants pools, bridges and ports that other projects may use now; use ${step('create-project')} instead`,
+  restoreRejection: advice`grants pools, bridges and ports that other projects may use now; use ${step('create-project')} instead`,
   example: { name: 'shop', spec: { quota: { vms: 10, memory: '64GiB' } } },
   spec: ProjectSpecSchema.prefault({}),
   // An update must have a spec, because the defaults of a new project would remove the pools and the quota.

@@ -3,7 +3,9 @@
  * its plan showed: the client passes the revision at which the plan was computed, and a record is written only if it
  * has not changed since then.
  */
+
 import * as z from 'zod';
+import { StepsSchema } from '../steps/step-schema';
 import { SnapshotNameSchema } from './backups';
 import { RecordPathSchema, RecordSourceSchema } from './browse';
 import { CONSENT_FIELD } from './consequences';
@@ -56,6 +58,7 @@ export const PlannedRecordSchema = z.object({
   action: RecordActionSchema,
   /** The reason why the record cannot be restored, or null if it can. */
   reason: z.string().nullable(),
+  steps: StepsSchema,
   /** Present if restoring the record gives back access that was removed after the backup. */
   warning: z.string().optional(),
   /** The fields that differ, if the action is `change`. */
@@ -77,7 +80,7 @@ export const RecordRestorePlanSchema = z.object({
   /** All records that were selected by path. For a prefix, only the records whose action is not `equal`. */
   records: z.array(PlannedRecordSchema),
   /** The kinds under the prefix that can never be restored, each with its number of records in the backup. */
-  rejectedKinds: z.array(z.object({ kind: z.string(), records: CountSchema, reason: z.string() })),
+  rejectedKinds: z.array(z.object({ kind: z.string(), records: CountSchema, reason: z.string(), steps: StepsSchema })),
   /** The number of live records under the prefix that are not in the backup. These records are kept. */
   onlyLive: CountSchema,
 });

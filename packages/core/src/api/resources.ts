@@ -2,6 +2,7 @@
  * The shape that all resources share, `{apiVersion, kind, metadata, spec, status}`. Responses, requests and manifests
  * use this shape, so the output of `-o yaml` is a valid manifest. `defineKind` derives the schemas of one kind.
  */
+
 import * as z from 'zod';
 import { LabelSelectorSchema } from '../resources/label-selector';
 import {
@@ -14,6 +15,7 @@ import {
   MetadataSchema,
 } from '../resources/metadata';
 import { ProjectNameSchema } from '../resources/names';
+import type { Wording } from '../steps/advice';
 import { ComputeNameSchema, FullNameSchema } from '../vms/vm';
 import { CONSENT_FIELD } from './consequences';
 import { SearchSchema } from './search';
@@ -108,7 +110,7 @@ type KindDeclaration<Kind, Plural, InScope> = {
   /** The schemas of a name with and without its project. Default: those of VMs. */
   readonly names?: { readonly local: z.ZodString; readonly full: z.ZodString };
   /** Completes "This record …" in the error that rejects the restore of a single record. Default: a general reason. */
-  readonly restoreRejection?: string;
+  readonly restoreRejection?: Wording;
   /** The dotted paths of the fields of the stored record that contain encrypted secrets. */
   readonly storedSecrets?: readonly string[];
   /** The name and the spec for the examples in the API reference and in the CLI's help. */

@@ -2,7 +2,7 @@
 
 import * as z from 'zod';
 import { SecurityGroupSpecSchema } from '../networks/security-rules';
-import { step } from '../steps/advice';
+import { advice, step } from '../steps/advice';
 import { defineKind, type ResourceOf } from './resources';
 
 export const securityGroupKind = defineKind({
@@ -11,7 +11,7 @@ export const securityGroupKind = defineKind({
   noun: 'security group',
   command: 'network security-group',
   scope: 'project',
-  restoreRejection: `changes the firewall of running VMs; use ${step('create-security-group')} instead`,
+  restoreRejection: advice`changes the firewall of running VMs; use ${step('create-security-group')} instead`,
   example: {
     name: 'db',
     spec: { selector: 'app=db', inbound: [{ protocol: 'any', peer: { type: 'network' } }] },

@@ -49,6 +49,7 @@ export const TaskSchema = z.object({
   state: TaskStateSchema,
   steps: z.array(z.object({ name: z.string(), title: z.string(), state: z.enum(['done', 'current', 'pending']) })),
   detail: z.string().nullable().describe('What the task is doing or waiting for.'),
+  detailSteps: StepsSchema.describe('The next steps that `detail` quotes as commands.'),
   percent: z.number().nullable(),
   notes: z.array(z.string()).describe('What the task has done, skipped or not restored, one sentence each.'),
   failure: TaskFailureSchema.nullable(),

@@ -6,7 +6,7 @@
 import * as z from 'zod';
 import { JobIdSchema } from '../jobs/job-id-schema';
 import { LabelSelectorSchema } from '../resources/label-selector';
-import { step } from '../steps/advice';
+import { advice, step } from '../steps/advice';
 import { FullNameSchema } from '../vms/vm';
 import { defineKind, type ResourceOf, SelectorSchema } from './resources';
 import {
@@ -62,7 +62,7 @@ export const vmBackupPolicyKind = defineKind({
   noun: 'VM backup policy',
   command: 'backup policy',
   scope: 'project',
-  restoreRejection: `has a destination that must be checked; use ${step('create-backup-policy')} instead`,
+  restoreRejection: advice`has a destination that must be checked; use ${step('create-backup-policy')} instead`,
   example: {
     name: 'nightly',
     spec: {

@@ -12,14 +12,14 @@
 import { FOREIGN_KIND, parseForeignKey } from '../api/foreign-keys';
 import { type KnownKind, RESOURCE_KINDS } from '../api/resource-kinds';
 import { RETIRED_KINDS } from '../old-data/migrations';
-import { step } from '../steps/advice';
+import { advice, step, type Wording } from '../steps/advice';
 
 type KindTraits = {
   /**
    * The reason why a record cannot be restored individually, or null if it can. If this is absent, the record cannot be
    * restored because it is internal.
    */
-  readonly rejection?: string | null;
+  readonly rejection?: Wording | null;
   /**
    * Absent for user data. `status` marks status and history that the daemon writes for users to read. `internal` marks
    * the daemon's internal state, which comparisons omit by default. Changes to either do not call for a new backup.
@@ -78,11 +78,11 @@ const RESOURCE_RECORDS = Object.fromEntries(
       ...RESTORED_RESOURCES[plural],
       rejection:
         restoreRejection ??
-        `is a resource that must be validated again; create it with ${step('apply-manifest')} instead`,
+        advice`is a resource that must be validated again; create it with ${step('apply-manifest')} instead`,
       ...(storedSecrets && { secrets: storedSecrets }),
     },
   ]),
-) as Readonly<Record<`compute/${KnownKind['plural']}`, Pick<KindTraits, 'restored'> & { readonly rejection: string }>>;
+) as Readonly<Record<`compute/${KnownKind['plural']}`, Pick<KindTraits, 'restored'> & { readonly rejection: Wording }>>;
 
 const KINDS = {
   ca: { rejection: CLUSTER_STATE_REASON, restored: 'old' },
@@ -93,7 +93,7 @@ const KINDS = {
   // A restore does not invalidate a kit that was created after the backup.
   'recovery-kit': { restored: 'newer' },
   'acme/settings': {
-    rejection: `would order certificates again if restored; use ${step('set-up-acme')} instead`,
+    rejection: advice`would order certificates again if restored; use ${step('set-up-acme')} instead`,
     secrets: ['ciphertext'],
     restored: 'ask',
   },
@@ -104,7 +104,7 @@ const KINDS = {
     restored: 'newer',
   },
   'acme/uploaded': {
-    rejection: `must be validated again; use ${step('upload-certificate')} instead`,
+    rejection: advice`must be validated again; use ${step('upload-certificate')} instead`,
     secrets: ['ciphertext'],
     restored: 'ask',
   },
@@ -116,7 +116,7 @@ const KINDS = {
   'restore-review/withheld': { category: 'internal', restored: 'merged' },
   'restore-review/gap': { category: 'internal', restored: 'merged' },
   'settings/cluster': {
-    rejection: `can change who may sign in and must be validated again; use ${step('edit-settings')} instead`,
+    rejection: advice`can change who may sign in and must be validated again; use ${step('edit-settings')} instead`,
     secrets: ['secrets'],
     restored: 'newer',
   },
@@ -143,7 +143,7 @@ const KINDS = {
   'access/sessions': { rejection: CREDENTIAL_REASON, secrets: ['sha256', 'idToken'], restored: 'always-deleted' },
   'access/api-tokens': { rejection: CREDENTIAL_REASON, secrets: ['sha256'], restored: 'merged' },
   'access/groups': {
-    rejection: `grants access to projects; use ${step('grant-project-role')} instead`,
+    rejection: advice`grants access to projects; use ${step('grant-project-role')} instead`,
     restored: 'merged',
   },
   'access/account-lockouts': { category: 'internal', restored: 'old' },
@@ -154,7 +154,7 @@ const KINDS = {
   removals: { rejection: CLUSTER_STATE_REASON, category: 'internal', restored: 'deleted' },
   active: { category: 'internal', restored: 'deleted' },
   duties: {
-    rejection: `stores the current leader preference and maintenance state; use ${step('edit-member')} instead`,
+    rejection: advice`stores the current leader preference and maintenance state; use ${step('edit-member')} instead`,
     restored: 'old',
   },
   rejoins: { restored: 'expires' },
@@ -165,7 +165,7 @@ const KINDS = {
   'maintenance/defragmenting': { category: 'internal', restored: 'deleted' },
 
   'alerts/channels': {
-    rejection: `is an alert channel that would receive alerts again if restored; use ${step('edit-alert-channel')} instead`,
+    rejection: advice`is an alert channel that would receive alerts again if restored; use ${step('edit-alert-channel')} instead`,
     secrets: ['ciphertext'],
     restored: 'ask',
     statusFields: ['failure'],
@@ -191,7 +191,7 @@ const KINDS = {
   'budget-charges': { category: 'internal', restored: 'old' },
 
   'backups/policy': {
-    rejection: `is the backup policy, and restoring it could delete backups; use ${step('edit-cluster-backup-policy')} instead`,
+    rejection: advice`is the backup policy, and restoring it could delete backups; use ${step('edit-cluster-backup-policy')} instead`,
     restored: 'ask',
   },
   'backups/snapshots': { rejection: FILES_ON_DISK_REASON, category: 'status', restored: 'old' },
@@ -205,7 +205,7 @@ const KINDS = {
   'backups/record-undos': { category: 'internal', restored: 'old' },
 
   'kv/keys': {
-    rejection: `would reuse a version number that clients have already seen; copy its value and use ${step('put-key')} instead`,
+    rejection: advice`would reuse a version number that clients have already seen; copy its value and use ${step('put-key')} instead`,
     restored: 'old',
   },
   'kv/commits': { category: 'internal', restored: 'old' },
@@ -214,7 +214,7 @@ const KINDS = {
   'kv/usage': { category: 'internal', restored: 'old' },
 
   'files/names': {
-    rejection: `refers to file contents that backups do not include; upload the file again with ${step('upload-file')}`,
+    rejection: advice`refers to file contents that backups do not include; upload the file again with ${step('upload-file')}`,
     restored: 'old',
   },
   // A restore deletes these markers, because the same contents may have been uploaded again after the snapshot.
@@ -225,12 +225,12 @@ const KINDS = {
   'compute/nodes': { ...RESOURCE_RECORDS['compute/nodes'], category: 'status' },
   'compute/vnis': { category: 'internal', restored: 'newer' },
   'compute/vm-backups': {
-    rejection: `describes the current contents of a storage pool or bucket; use ${step('scan-backups')} instead`,
+    rejection: advice`describes the current contents of a storage pool or bucket; use ${step('scan-backups')} instead`,
     secrets: ['disks'],
     restored: 'old',
   },
   'compute/backup-repositories': {
-    rejection: `describes the current contents of a storage pool or bucket; use ${step('scan-backups')} instead`,
+    rejection: advice`describes the current contents of a storage pool or bucket; use ${step('scan-backups')} instead`,
     secrets: ['password', 'nextPassword', 'keySalt', 'retainedBucket.ciphertext'],
     restored: 'old',
   },
@@ -239,7 +239,7 @@ const KINDS = {
   // These times keep the jobs, events and VM backups of a deleted project from a later project with the same name.
   'compute/project-deletions': { category: 'internal', restored: 'newer' },
   'compute/catalogs': {
-    rejection: `names a server that new VMs trust; check its URL, and use ${step('edit-catalog')} instead`,
+    rejection: advice`names a server that new VMs trust; check its URL, and use ${step('edit-catalog')} instead`,
     restored: 'ask',
   },
   'compute/operations': { category: 'internal', restored: 'old' },
@@ -257,7 +257,7 @@ const KINDS = {
   'compute/nodes-alive': { category: 'internal', restored: 'deleted' },
 
   'hosts/bmcs': {
-    rejection: `controls the power of a server and must be tested again; use ${step('edit-bmc')} instead`,
+    rejection: advice`controls the power of a server and must be tested again; use ${step('edit-bmc')} instead`,
     secrets: ['ciphertext'],
     restored: 'newer',
   },
@@ -267,7 +267,7 @@ const KINDS = {
     restored: 'old',
   },
   'hosts/storage': {
-    rejection: `refers to a running Ceph cluster; run ${step('enable-storage', null, '--attach')} instead`,
+    rejection: advice`refers to a running Ceph cluster; run ${step('enable-storage', null, '--attach')} instead`,
     restored: 'newer',
   },
 

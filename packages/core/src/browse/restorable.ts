@@ -4,13 +4,14 @@
  */
 
 import { parseForeignKey } from '../api/foreign-keys';
+import type { Wording } from '../steps/advice';
 import { filterKinds, getKindTraits, type RestorableKind } from './kinds';
 
 /** Returns true if records of this kind can be restored individually. */
 export const isRestorableKind = (kind: string): kind is RestorableKind => getKindTraits(kind).rejection === null;
 
 /** Returns the reason why records of this kind cannot be restored individually, or null if they can. */
-export const getUnrestorableReason = (kind: string): string | null => {
+export const getUnrestorableReason = (kind: string): Wording | null => {
   const { rejection = 'is internal to Quorate' } = getKindTraits(kind);
   return rejection;
 };

@@ -2,6 +2,8 @@
 
 import type { JoinCheck } from '../cluster/join-saga';
 import type { ErrorCode } from '../errors/codes';
+import { failed } from '../plans/check';
+import type { Wording } from '../steps/advice';
 
 type Common = Pick<JoinCheck, 'id' | 'side' | 'detail'>;
 
@@ -32,11 +34,9 @@ export const failCheck = ({
   detail,
   fix,
   code,
-}: Common & { readonly fix: string; readonly code: ErrorCode }): JoinCheck => ({
+}: Common & { readonly fix: Wording; readonly code: ErrorCode }): JoinCheck => ({
   id,
   side,
-  verdict: 'fail',
-  detail,
-  fix,
+  ...failed(detail, fix),
   code,
 });

@@ -6,7 +6,7 @@
 import { CHECK_IDS, type CheckId, type JoinCheck } from '../cluster/join-saga';
 import type { MemberRole } from '../cluster/member';
 import { ELECTION_PER_ROUND_TRIP, FSYNC_PER_HEARTBEAT, TIMER_PROFILES, type Timers } from '../cluster/timers';
-import { step } from '../steps/advice';
+import { advice, step } from '../steps/advice';
 import { normalizeUrl } from '../text/address';
 import { failCheck, passCheck, warnCheck } from './check-result';
 import type { Versions } from './wire';
@@ -78,7 +78,7 @@ export const evaluateName = ({
   return failCheck({
     ...common,
     detail: `the name ${conflictingMember.name} is already used by ${conflictingMember.role} ${conflictingMember.id}${conflictingMember.name === name ? '' : ' (names are case-insensitive)'}`,
-    fix: `Choose a different --name, or remove the old member with ${step('remove-member', conflictingMember.id)}.`,
+    fix: advice`Choose a different --name, or remove the old member with ${step('remove-member', conflictingMember.id)}.`,
     code: 'JOIN_NAME_TAKEN',
   });
 };
@@ -99,7 +99,7 @@ export const evaluatePeerUrl = ({
   return failCheck({
     ...common,
     detail: `${peerUrl} is already the peer URL of ${conflictingMember.role} ${conflictingMember.name || conflictingMember.id}`,
-    fix: `Set a different etcd.peer_url, or remove the old member with ${step('remove-member', conflictingMember.id)}.`,
+    fix: advice`Set a different etcd.peer_url, or remove the old member with ${step('remove-member', conflictingMember.id)}.`,
     code: 'JOIN_PEER_URL_TAKEN',
   });
 };
@@ -125,7 +125,7 @@ export const evaluateVoters = ({
   return failCheck({
     ...common,
     detail: `${names} ${down.length === 1 ? 'is' : 'are'} unreachable, and etcd adds a member only when all ${voters} voters are reachable`,
-    fix: `Start ${names}. If a host is permanently gone, remove it first with ${step('remove-member', down[0])}.`,
+    fix: advice`Start ${names}. If a host is permanently gone, remove it first with ${step('remove-member', down[0])}.`,
     code: 'MEMBERSHIP_NOT_STABLE',
   });
 };

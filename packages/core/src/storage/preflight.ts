@@ -2,7 +2,7 @@
 
 import { withoutPrefixLength } from '../hosts/network/config';
 import { type Check, type CheckResult, failed, passed, warning } from '../plans/check';
-import { step } from '../steps/advice';
+import { advice, step } from '../steps/advice';
 import { formatBytes, formatElapsed, pluralize } from '../text/format';
 import { cidrContains } from '../text/ip-ranges';
 import { computeCapacity, type HostDisk, sumByHost } from './capacity';
@@ -144,7 +144,7 @@ const checkMembership = ({ name, preflight: { membership } }: RespondingHost, vi
     ? []
     : [
         failed(
-          `${name} already belongs to the Ceph cluster ${membership.fsid}. If you have restored a cluster backup, run ${step('enable-storage', null, '--attach')}.`,
+          advice`${name} already belongs to the Ceph cluster ${membership.fsid}. If you have restored a cluster backup, run ${step('enable-storage', null, '--attach')}.`,
         ),
       ];
 

@@ -63,9 +63,9 @@ const evictClient = async ({ ceph, volume, address }: Client, seconds: number): 
 
 const fenceClient = async (client: Client, spec: VmSpec): Promise<void> => {
   await evictClient(client, FENCE_SECONDS).catch((error: unknown) => {
-    const { code, message, hint, data } = toAppError(error);
+    const { code, message, hint, steps, data } = toAppError(error);
     const failure = `failed to blocklist the previous Ceph client ${client.address} of VM ${spec.name}`;
-    throw new AppError(code, { message: `${failure}: ${message}`, hint, data });
+    throw new AppError(code, { message: `${failure}: ${message}`, hint, steps, data });
   });
   await forgetClient(client, spec);
 };

@@ -9,7 +9,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { EXTERNAL_EFFECT_KINDS } from '@quorate/core/jobs/built-in-kinds';
 import { isBuiltInKind } from '@quorate/core/jobs/job-class';
 import { isStranded } from '@quorate/core/jobs/waits-for';
-import { step } from '@quorate/core/steps/advice';
+import { advice, step, stepsOf, type Wording } from '@quorate/core/steps/advice';
 import type { ServiceContext } from '../../platform/context';
 import type { ExternalWorkers } from './external-workers/external-workers';
 import type { BatchItem, BatchResult } from './queue/accept-batch';
@@ -80,6 +80,11 @@ export const createRequireCommand =
     }
   };
 
+const toWaitFields = (reason: Wording | null): Pick<Job, 'waitsFor' | 'waitSteps'> => {
+  const { steps } = stepsOf(reason);
+  return { waitsFor: reason === null ? null : String(reason), ...(steps && { waitSteps: steps }) };
+};
+
 /** Returns the jobs service for API users. Jobs that Quorate enqueues internally bypass this wrapper. */
 export const createJobsApi = (
   jobs: JobsService,
@@ -91,12 +96,12 @@ export const createJobsApi = (
   }: Pick<ServiceContext, 'observer' | 'restoreHold'> & WaitReasonSources,
   { requireReplica, requireCommand, kinds, bind }: Checks,
 ): JobsService => {
-  const getWaitReason = (job: Job): string | null => {
+  const getWaitReason = (job: Job): Wording | null => {
     if (job.phase !== 'queued') return null;
     if (suspension.status().hold !== null)
-      return `an administrator to run ${step('take-over')}, because this cloned or restored cluster is suspended`;
+      return advice`an administrator to run ${step('take-over')}, because this cloned or restored cluster is suspended`;
     if (restoreHold.feed.get() !== null && (EXTERNAL_EFFECT_KINDS.includes(job.kind) || !isBuiltInKind(job.kind)))
-      return `the end of the hold after a restore (see ${step('show-cluster-restore')})`;
+      return advice`the end of the hold after a restore (see ${step('show-cluster-restore')})`;
     return describeJobWait(
       job,
       observer.feed.get().members,
@@ -108,7 +113,7 @@ export const createJobsApi = (
   const withCurrentState = (job: Job): Job => ({
     ...job,
     payload: kinds.get(job.kind)?.withCurrentName?.(job.payload) ?? job.payload,
-    waitsFor: getWaitReason(job),
+    ...toWaitFields(getWaitReason(job)),
     ...(job.phase === 'queued' && hasNoWorker(job, job.queue) ? { isStranded: true } : {}),
   });
   const needsLookup = ({ kind, replica }: EnqueueJob): boolean =>

@@ -54,6 +54,7 @@ export const describeJob = (job: Job, mayCancel: boolean): Task => {
     subject: getTaskSubject(job),
     state,
     ...(state === 'running' && { detail: describeActiveJob(job), percent: job.progress?.percent ?? null }),
+    ...(job.waitSteps && { detailSteps: job.waitSteps }),
     failure: state === 'failed' ? failure : null,
     canCancel: mayCancel && job.isCancelable && !isJobSettled(job.phase),
     startedBy: job.createdBy,

@@ -9,6 +9,7 @@ import { isSystemQueue } from '@quorate/core/jobs/built-in-kinds';
 import { canReadKind, type JobCaller, type JobOwnership, requireCancelJob } from '@quorate/core/jobs/job-access';
 import { JobIdSchema } from '@quorate/core/jobs/job-id-schema';
 import type { QueueRecord } from '@quorate/core/jobs/job-record';
+import { advice, step } from '@quorate/core/steps/advice';
 import { isTaskKind } from '@quorate/core/tasks/task-jobs';
 import { createVisibilityTest } from '../../platform/events/router';
 import { createOwnerLookup } from '../../platform/rpc/project-access';
@@ -125,7 +126,7 @@ export const getTask = async (ctx: TaskContext, id: string, signal: AbortSignal)
   }
   throw new AppError('NOT_FOUND', {
     message: `there is no task ${id}`,
-    hint: 'Run "quorate task list" to see the tasks.',
+    hint: advice`Run ${step('list-tasks')} to see the tasks.`,
   });
 };
 

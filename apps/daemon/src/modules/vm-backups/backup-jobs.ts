@@ -251,10 +251,10 @@ const createBackup = async (
   const reservedBytes = sumSizes(getBackedUpDisks(spec));
   return storeBackup(deps, { description, repository, reservedBytes, retention, writeSnapshot }, run).catch(
     async (thrown: unknown) => {
-      const { code, message, hint } = toAppError(thrown);
+      const { code, message, hint, steps } = toAppError(thrown);
       // The VM was being created, changed or migrated. The next attempt reads its record again.
       if (code === 'CONFLICT' || code === 'NOT_FOUND')
-        throw new AppError(code, { message, hint, data: { isFinal: false } });
+        throw new AppError(code, { message, hint, steps, data: { isFinal: false } });
       throw thrown;
     },
   );

@@ -287,9 +287,9 @@ export const deleteBackup = async (deps: BackupsDeps, id: string, run: Committin
   if (await ownsData(deps, record, signal)) await openRepository(deps, { id: record.repository }, signal);
   await run.commit();
   const { isDataKept, recoverableUntil } = await discardBackup(deps, record, signal).catch((error: unknown) => {
-    const { code, message, hint, data } = toAppError(error);
+    const { code, message, hint, steps, data } = toAppError(error);
     const outcome = `VM backup ${id} is no longer listed, and the next backup or prune continues its deletion`;
-    throw new AppError(code, { message: `${outcome}: ${message}`, hint, data });
+    throw new AppError(code, { message: `${outcome}: ${message}`, hint, steps, data });
   });
   const recovery = recoverableUntil === null ? '' : `. It can be undeleted until ${recoverableUntil}`;
   const location = describeLocation(record.place);

@@ -108,7 +108,9 @@ const isTemporary = ({ code, data }: AppError): boolean =>
 const toOutcome = (definition: OperationDefinition, error: AppError): Outcome<OperationData> => {
   const { code, message, hint } = error;
   const isFinal = definition.isFinalError?.(error) ?? !isTemporary(error);
-  return isFinal ? { kind: 'fail', code, message, hint, ...stepsOf(error) } : { kind: 'wait', detail: message };
+  return isFinal
+    ? { kind: 'fail', code, message, hint, ...stepsOf(error) }
+    : { kind: 'wait', detail: message, ...stepsOf(error) };
 };
 
 const withTimeLimit = (

@@ -31,7 +31,7 @@ export type Progress<Data> = {
  */
 export type Outcome<Data> = Progress<Data> &
   (
-    | { readonly kind: 'wait' | 'pause'; readonly detail: string }
+    | { readonly kind: 'wait' | 'pause'; readonly detail: string; readonly steps?: Task['detailSteps'] }
     | { readonly kind: 'next' }
     | { readonly kind: 'continue'; readonly step: string }
     | ({ readonly kind: 'fail'; readonly message: string } & Partial<TaskFailure>)

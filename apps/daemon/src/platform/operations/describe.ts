@@ -72,6 +72,7 @@ export const describeOperation = (
     state,
     steps: listSteps(definition, record, steps),
     detail,
+    ...(detail !== null && record.detailSteps && { detailSteps: record.detailSteps }),
     notes,
     ...overrides,
     ...(record.isSuspended && { detail: 'suspended until the cluster shutdown has finished' }),

@@ -7,6 +7,7 @@ import {
   TaskStateSchema,
   TaskSubjectSchema,
 } from '@quorate/core/api/tasks';
+import { StepsSchema } from '@quorate/core/steps/step-schema';
 import type { Op } from '@quorate/etcd/api';
 import * as z from 'zod';
 import { keysForKind } from '../store/keys';
@@ -29,6 +30,7 @@ export const OperationRecordSchema = z.object({
   /** The start of the step's timeout. A step moves it forward while it makes progress. */
   stepAtMs: z.number(),
   detail: z.string().nullable(),
+  detailSteps: StepsSchema,
   notes: z.array(z.string()),
   /** Starts at 1, and increases when the operation is resumed after a failure. */
   attempt: z.number().int(),

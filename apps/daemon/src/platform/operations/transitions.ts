@@ -68,7 +68,8 @@ export const applyOutcome = (
     case 'wait':
     case 'pause': {
       const state = outcome.kind === 'pause' ? 'paused' : 'running';
-      return { ...record, state, detail: outcome.detail.slice(0, MAX_TEXT_LENGTH) || null };
+      const detail = outcome.detail.slice(0, MAX_TEXT_LENGTH) || null;
+      return { ...record, state, detail, ...(outcome.steps && { detailSteps: outcome.steps }) };
     }
     case 'continue':
       return enterStep(record, outcome.step, nowMs);

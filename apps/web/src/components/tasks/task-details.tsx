@@ -131,7 +131,10 @@ export const TaskCard = ({ task }: { readonly task: Task }) => {
       {progress !== '' && (
         <p role={failure === null ? 'status' : 'alert'} className={failure === null ? '' : 'text-critical'}>
           {subject !== null && !title.includes(subject.name) && `${subject.name}: `}
-          <TextWithTimes text={`${capitalizeSentence(progress)} ${failure?.hint ?? ''}`} steps={failure?.steps} />
+          <TextWithTimes
+            text={`${capitalizeSentence(progress)} ${failure?.hint ?? ''}`}
+            steps={failure?.steps ?? task.detailSteps}
+          />
         </p>
       )}
       <TaskSteps task={state === 'succeeded' ? { ...task, steps: [] } : task} />

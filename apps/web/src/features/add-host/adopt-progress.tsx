@@ -121,9 +121,16 @@ const StateView = ({ state, join }: { readonly state: AdoptState; readonly join:
           <FinishedJoin name={getHostLabel(state)} saga={{ phase: join?.phase ?? 'reserved', isFinished: true }} />
           <Notice tone="critical" role="alert" title={`${getHostLabel(state)} failed to join`}>
             <p>
-              <TextWithTimes text={capitalizeSentence(state.error?.message ?? 'only the preflight checks were run.')} />
+              <TextWithTimes
+                text={capitalizeSentence(state.error?.message ?? 'only the preflight checks were run.')}
+                steps={state.error?.steps}
+              />
             </p>
-            {state.error && <p className="text-soft">{state.error.hint}</p>}
+            {state.error && (
+              <p className="text-soft">
+                <TextWithTimes text={state.error.hint} steps={state.error.steps} />
+              </p>
+            )}
             {state.error && <p className="font-mono text-xs text-soft">{state.error.code}</p>}
             <p className="text-soft">
               The host keeps running with its original data. The temporary join token is no longer valid.

@@ -84,8 +84,13 @@ const JoinAttemptBody = ({ attempt: { name, outcome, join, error } }: { readonly
         <>
           {join && <FinishedJoin name={name} saga={{ phase: join.phase, isFinished: true }} />}
           {error ? (
-            <Notice tone="critical" title={<TextWithTimes text={capitalizeSentence(error.message)} />}>
-              <p>{error.hint}</p>
+            <Notice
+              tone="critical"
+              title={<TextWithTimes text={capitalizeSentence(error.message)} steps={error.steps} />}
+            >
+              <p>
+                <TextWithTimes text={error.hint} steps={error.steps} />
+              </p>
             </Notice>
           ) : (
             <Notice tone="warning" title="The host aborted the join">

@@ -1,6 +1,8 @@
 /** Reads and writes the state of the backup browser, which is stored in the URL: `/backups?browse=NAME&…`. */
+
 import type { RecordChange } from '@quorate/core/api/browse';
 import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
+import { pageLink } from '../../lib/page-link';
 import type { QueryChanges } from '../../lib/use-query-params';
 
 /** The default comparison target: the cluster's current data. */
@@ -43,11 +45,8 @@ export const readBrowseParams = (query: Pick<URLSearchParams, 'get'>): BrowsePar
 };
 
 /** Builds the URL of a view in the backup browser. */
-export const browseHref = (params: Partial<BrowseParams> & Pick<BrowseParams, 'snapshot'>): string => {
-  const query = new URLSearchParams({ browse: params.snapshot });
-  for (const [name, value] of Object.entries(toQueryChanges(params))) if (value !== null) query.set(name, value);
-  return `/backups?${query}`;
-};
+export const browseHref = (params: Partial<BrowseParams> & Pick<BrowseParams, 'snapshot'>): string =>
+  pageLink('/backups', { browse: params.snapshot, ...toQueryChanges(params) });
 
 /**
  * Converts a partial state to changes of the current URL. Omitted fields stay unchanged, and default values remove

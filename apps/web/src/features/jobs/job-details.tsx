@@ -44,7 +44,7 @@ export const JobDetails = ({ job, isQueuePaused, disabledReason, onMessage, onDe
     <>
       <div className="flex flex-col gap-3">
         <p>
-          <TextWithTimes text={describeJobStatus(job, { isQueuePaused })} />
+          <TextWithTimes text={describeJobStatus(job, { isQueuePaused })} steps={job.waitSteps} />
         </p>
         {job.phase === 'running' && job.progress && (
           <div className="flex flex-col gap-1">
@@ -205,7 +205,9 @@ const AttemptItem = ({ attempt, title }: { readonly attempt: JobAttempt; readonl
 /** Shows an error with its causes. The stack trace is collapsed, because it is long. */
 const JobError = ({ error }: { readonly error: NonNullable<Job['error']> }) => (
   <>
-    <p className="wrap-anywhere whitespace-pre-wrap">{error.message}</p>
+    <p className="wrap-anywhere whitespace-pre-wrap">
+      <TextWithTimes text={error.message} steps={error.steps} />
+    </p>
     <p className="font-mono text-xs text-soft">{error.code}</p>
     {error.causes && (
       <ul aria-label="Causes" className="mt-1 text-xs wrap-anywhere whitespace-pre-wrap">

@@ -3,11 +3,13 @@
 import type { AppliedResource, FieldChange, PlannedResource } from '@quorate/core/api/manifests';
 import type { Problem } from '@quorate/core/manifests/parse';
 import { formatFieldPath, formatFinishedAction, toResourceKey } from '@quorate/core/manifests/plan-review';
+import { listSteps } from '@quorate/core/steps/advice';
 import { describeIssue } from '@quorate/core/text/validation';
 import { LoaderCircle, Minus, Pencil, Plus, RefreshCw } from 'lucide-react';
 import { useState } from 'react';
 import { LINK_CLASSES, VmLink } from '../../components/compute-components';
 import { PageLink } from '../../components/page-link';
+import { TextWithTimes } from '../../components/text-with-times';
 import { capitalize, capitalizeSentence, formatCount, formatPlural } from '../../lib/format';
 import { pageLink } from '../../lib/page-link';
 import { Button } from '../../ui/button';
@@ -77,7 +79,9 @@ const ResourceRow = ({ resource, isActive }: { readonly resource: Row; readonly 
       </div>
       {message && state !== 'done' && <p className="text-xs text-soft wrap-anywhere">{capitalizeSentence(message)}</p>}
       {[...new Set(warnings.map((warning) => warning.message))].map((text) => (
-        <WarningText key={text}>{capitalizeSentence(text)}</WarningText>
+        <WarningText key={text}>
+          <TextWithTimes text={capitalizeSentence(text)} steps={listSteps(...warnings)} />
+        </WarningText>
       ))}
       {changes.map((change) => (
         <FieldDiff key={formatFieldPath(change.path)} change={change} />

@@ -1,4 +1,5 @@
 import type { PlannedRecord, RecordRestorePlan } from '@quorate/core/api/record-restore';
+import { TextWithTimes } from '../../components/text-with-times';
 import { capitalize, formatCount, formatPlural } from '../../lib/format';
 import { TONE_STYLES } from '../../ui/tone';
 import { actionStyles, describePlan, describePlannedRecord } from './describe-plan';
@@ -31,9 +32,10 @@ export const PlanPanel = ({ plan }: { readonly plan: RecordRestorePlan }) => {
       )}
       {plan.rejectedKinds.length > 0 && (
         <ul aria-label="Records that cannot be restored" className="flex flex-col gap-1 text-soft">
-          {plan.rejectedKinds.map(({ kind, records, reason }) => (
+          {plan.rejectedKinds.map(({ kind, records, reason, steps }) => (
             <li key={kind}>
-              <span className="font-mono text-xs">{kind}</span>: {formatPlural(records, 'record')} ({reason})
+              <span className="font-mono text-xs">{kind}</span>: {formatPlural(records, 'record')} (
+              <TextWithTimes text={reason} steps={steps} />)
             </li>
           ))}
         </ul>
@@ -50,7 +52,11 @@ const RecordRow = ({ record }: { readonly record: PlannedRecord }) => {
       <Icon aria-hidden className={`mt-0.5 size-4 ${TONE_STYLES[tone].text}`} />
       <span className="flex min-w-0 flex-col">
         <span className="font-mono text-xs leading-5 wrap-anywhere">{record.path}</span>
-        {detail !== null && <span className="text-xs text-soft wrap-anywhere">{detail}</span>}
+        {detail !== null && (
+          <span className="text-xs text-soft wrap-anywhere">
+            <TextWithTimes text={detail} steps={record.steps} />
+          </span>
+        )}
         {record.warning !== undefined && (
           <span className={`text-xs wrap-anywhere ${TONE_STYLES.warning.text}`}>{capitalize(record.warning)}.</span>
         )}

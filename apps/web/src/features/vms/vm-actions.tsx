@@ -1,4 +1,5 @@
 /** The actions on a VM, shared by the list of VMs and the page of one VM. */
+
 import type { Vm } from '@quorate/core/api/vms';
 import { getBlockedReason, isOff } from '@quorate/core/descriptions/blocked-operations';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
@@ -34,6 +35,7 @@ import { type ComponentProps, type ComponentType, useState } from 'react';
 import { ComputeFailure, JobNotice } from '../../components/compute-components';
 import { usePageContext } from '../../components/page-context';
 import { ProtectDialog } from '../../components/protect-dialog';
+import { TextWithTimes } from '../../components/text-with-times';
 import { useYamlView } from '../../components/yaml-view';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation } from '../../lib/compute-queries';
@@ -245,9 +247,9 @@ const VmRequestWarnings = ({ names }: { readonly names: readonly string[] }) => 
           </Button>
         }
       >
-        {warnings.map(({ message }) => (
+        {warnings.map(({ message, steps }) => (
           <p key={message} className="wrap-anywhere">
-            {message}
+            <TextWithTimes text={message} steps={steps} />
           </p>
         ))}
       </Notice>

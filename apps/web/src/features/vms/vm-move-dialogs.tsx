@@ -12,17 +12,14 @@ import { keepPreviousData, skipToken, useQuery } from '@tanstack/react-query';
 import { FolderInput, TextCursorInput } from 'lucide-react';
 import type { Control } from 'react-hook-form';
 import { CheckList } from '../../components/check-list';
-import { LINK_CLASSES } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { FormSelect } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
 import { NameField } from '../../components/form/name-field';
 import { useApiForm } from '../../components/form/use-api-form';
-import { PageLink } from '../../components/page-link';
 import { useApi, useTRPC } from '../../lib/api-context';
 import { useComputeMutation, useNetworks } from '../../lib/compute-queries';
 import { replaceQuery } from '../../lib/navigate';
-import { pageLink } from '../../lib/page-link';
 import { ProjectScope, useProjects } from '../../lib/project-context';
 import { LIVE } from '../../lib/query-options';
 import { InitialFocus } from '../../ui/dialog';
@@ -163,26 +160,9 @@ const NetworkFields = ({ vm, control }: NetworkFieldsProps) => {
   ));
 };
 
-/** The pages that do the same as a command in a hint. Only administrators move VMs, and they may open all pages. */
-const REMEDY_PAGES = [
-  { command: 'quorate image set', action: 'make the image public', label: 'Images', href: pageLink('/images') },
-  { command: 'quorate project set', action: 'edit the project', label: 'Projects', href: pageLink('/projects') },
-] as const;
-
 const MovePreview = ({ plan }: { readonly plan: VmMovePlan }) => (
   <section aria-label="Preview" className="flex flex-col gap-3">
     {plan.blockers.length > 0 && <CheckList label="Blocking issues" checks={plan.blockers} />}
-    {REMEDY_PAGES.filter(({ command }) => plan.blockers.some(({ fix }) => fix?.includes(command))).map(
-      ({ action, label, href }) => (
-        <p key={href}>
-          You can also {action} on the{' '}
-          <PageLink href={href} className={LINK_CLASSES}>
-            {label} page
-          </PageLink>
-          .
-        </p>
-      ),
-    )}
     {describeVmMove(plan).map(({ title, lines }) => (
       <div key={title}>
         <h3 className="font-medium">{title}</h3>

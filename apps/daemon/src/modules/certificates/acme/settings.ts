@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { AcmeSettingsRecord } from '@quorate/core/acme/records';
 import type { AcmeSettings } from '@quorate/core/api/acme';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { splitPemCertificates } from '@quorate/pki/chain';
 import type { SecretCipher } from '@quorate/pki/secret-cipher';
 import * as z from 'zod';
@@ -37,12 +38,12 @@ export const findRejection = (
   if (source === 'acme' && stored.uploaded !== null)
     return new AppError('CONFLICT', {
       message: 'ACME cannot be configured while a certificate is uploaded',
-      hint: 'Delete the uploaded certificate first, with "quorate cluster certificate delete".',
+      hint: advice`Delete the uploaded certificate first, with ${step('delete-certificate')}.`,
     });
   if (source === 'upload' && (stored.config !== null || stored.isUnreadable))
     return new AppError('CONFLICT', {
       message: 'a certificate cannot be uploaded while ACME is configured',
-      hint: 'Delete the ACME certificate first, with "quorate cluster certificate delete --acme".',
+      hint: advice`Delete the ACME certificate first, with ${step('delete-certificate', null, '--acme')}.`,
     });
   return null;
 };

@@ -1,6 +1,7 @@
 // Types for evaluating a record from a backup against the live record. The evaluation says whether and how the record
 // is restored.
 
+import type { Wording } from '@quorate/core/steps/advice';
 import type { KeyValue } from '@quorate/etcd/api';
 
 /**
@@ -17,7 +18,7 @@ export type KeyWrite = {
 export type AdminChange = { readonly id: string; readonly isAdmin: boolean };
 
 export type RecordEvaluation =
-  { readonly action: 'equal' } | { readonly action: 'refused'; readonly reason: string } | WriteEvaluation;
+  { readonly action: 'equal' } | { readonly action: 'refused'; readonly reason: Wording } | WriteEvaluation;
 export type WriteEvaluation = {
   readonly action: 'create' | 'change';
   /** The fields that change. Empty if the record is created. */

@@ -8,6 +8,7 @@ import { getRecordKind } from '@quorate/core/browse/kinds';
 import { mergeSorted } from '@quorate/core/browse/merge';
 import { getUnrestorableReason, isKindUnderPrefix, restorablePrefixes } from '@quorate/core/browse/restorable';
 import { AppError } from '@quorate/core/errors/app-error';
+import { stepsOf } from '@quorate/core/steps/advice';
 import type { EtcdClient, KeyValue } from '@quorate/etcd/api';
 import { countKinds } from '../../../platform/store/key-families';
 import { migrateRecord } from '../../../platform/store/migrations';
@@ -162,7 +163,8 @@ const toPlannedRecord = ({ path, snapshot, live }: SelectedPair, evaluation: Rec
   path,
   kind: getRecordKind(path),
   action: evaluation.action,
-  reason: evaluation.action === 'refused' ? evaluation.reason : null,
+  reason: evaluation.action === 'refused' ? String(evaluation.reason) : null,
+  ...(evaluation.action === 'refused' && stepsOf(evaluation.reason)),
   ...('warning' in evaluation ? { warning: evaluation.warning } : {}),
   fields: 'fields' in evaluation ? [...evaluation.fields] : [],
   snapshotRevision: snapshot && String(snapshot.modRevision),
@@ -205,7 +207,7 @@ const listRejectedKinds = async (
     if (reason === null || !isKindUnderPrefix(kind, prefix)) continue;
     const isPartial = kind === 'other' || !`${kind}/`.startsWith(prefix);
     const records = isPartial ? await countWithPrefix({ etcd, revision }, prefix, signal) : total;
-    if (records > 0) rejected.push({ kind, records, reason });
+    if (records > 0) rejected.push({ kind, records, reason: String(reason), ...stepsOf(reason) });
   }
   return rejected;
 };

@@ -19,6 +19,7 @@ import type {
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { RecordEvent } from '@quorate/core/events/event';
 import type { JobCaller } from '@quorate/core/jobs/job-access';
+import { stepsOf } from '@quorate/core/steps/advice';
 import { pluralize } from '@quorate/core/text/format';
 import type { EtcdClient } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
@@ -239,5 +240,6 @@ const assertRestorableSelection = ({ counts, records, rejectedKinds }: RecordRes
   const reason = record === undefined ? kind && `${kind.kind} ${kind.reason}` : `${record.path} ${record.reason}`;
   throw new AppError('INVALID_INPUT', {
     message: `none of the selected records can be restored: ${reason ?? 'the backup contains no matching record'}`,
+    ...stepsOf(record ?? kind),
   });
 };

@@ -11,6 +11,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { builtInRule, effectiveQueue } from '@quorate/core/jobs/built-in-kinds';
 import { type JobCaller, requireChangeKind, requireControlQueue } from '@quorate/core/jobs/job-access';
 import { isDefaultClass } from '@quorate/core/jobs/job-class';
+import type { Wording } from '@quorate/core/steps/advice';
 import type { KeyValue } from '@quorate/etcd/api';
 import { keys } from '../../../platform/store/keys';
 import { tryDecode } from '../../../platform/store/records';
@@ -89,7 +90,7 @@ export const requireJobPermissions = (caller: JobCaller, { key, value, before }:
   }
 };
 
-const rejected = (reason: string): RecordEvaluation => ({ action: 'refused', reason });
+const rejected = (reason: Wording): RecordEvaluation => ({ action: 'refused', reason });
 
 type Evaluator = (pair: RecordPair, context: EvaluationContext) => RecordEvaluation | Promise<RecordEvaluation>;
 

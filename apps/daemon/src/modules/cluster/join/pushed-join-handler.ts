@@ -104,6 +104,7 @@ const checkAndAccept = async (
       throw new AppError(failure.code, {
         message: failure.message,
         hint: failure.hint,
+        steps: failure.steps,
         data: { ...failure.data, failed },
       });
     }

@@ -6,6 +6,7 @@
  * host performs the join itself, so the join continues if this replica crashes, and every replica can report its state
  * from the join record. See "Remote joins" in DESIGN.md.
  */
+
 import { randomBytes } from 'node:crypto';
 import type { AdoptInput, AdoptState, Failure, HostJoinOutput, HostJoinState } from '@quorate/core/api/adopt';
 import type { JoinToken } from '@quorate/core/api/join-tokens';
@@ -13,6 +14,7 @@ import { isJoinLive, type JoinProgress } from '@quorate/core/cluster/join-saga';
 import { nextName } from '@quorate/core/cluster/next-name';
 import { AppError, errorChain, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { JoinRecord } from '@quorate/core/join/join-record';
+import { stepsOf } from '@quorate/core/steps/advice';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
@@ -112,7 +114,10 @@ export const createRemoteJoins = (deps: RemoteJoinsDeps): RemoteJoins => {
           startedAtMs: deps.clock.now(),
           checks,
           isCheckOnly: !accepted,
-          error: failure === null ? null : { code: failure.code, message: failure.message, hint: failure.hint },
+          error:
+            failure === null
+              ? null
+              : { code: failure.code, message: failure.message, hint: failure.hint, ...stepsOf(failure) },
         });
         if (accepted) void monitorJoin(deps, { tracked, host, actor });
         return toState(deps, tracked, null);

@@ -205,8 +205,8 @@ const describeReplica = async (deps: ReplicaHandlersDeps): Promise<ReplicaStatus
       const failure = deps.getEtcdFailure() ?? error;
       const faultyDisk = deps.disks().find((disk) => disk.use === 'data' && evaluateDisk(disk) !== 'fine');
       if (faultyDisk === undefined) throw failure;
-      const { code, message, hint } = toAppError(failure);
-      throw new AppError(code, { message, hint, data: { faultyDisk } });
+      const { code, message, hint, steps } = toAppError(failure);
+      throw new AppError(code, { message, hint, steps, data: { faultyDisk } });
     });
   const [status, etcdData] = await Promise.all([statusRequest, deps.etcdData()]);
   return {

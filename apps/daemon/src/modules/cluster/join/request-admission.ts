@@ -9,6 +9,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { firstFailure } from '@quorate/core/join/checks';
 import { type CommitResponse, CommitResponseSchema, type Joiner, type PrepareResponse } from '@quorate/core/join/wire';
+import { withSteps } from '@quorate/core/steps/advice';
 import { createReplicaClient, type ReplicaClient } from '@quorate/host/replica-client';
 import type { Clock } from '@quorate/kit/clock';
 import type { Failpoint } from '@quorate/kit/failpoint';
@@ -97,7 +98,7 @@ export const toPreflightError = (checks: readonly JoinCheck[]): AppError | null 
   const failed = checks.filter((check) => check.verdict === 'fail');
   return new AppError(first.code !== null && isErrorCode(first.code) ? first.code : 'JOIN_CHECK_FAILED', {
     message: failed.map((check) => check.detail).join('; '),
-    ...(first.fix === null ? {} : { hint: first.fix }),
+    ...(first.fix === null ? {} : { hint: withSteps(first.fix, first.steps) }),
     data: { checks: failed.map((check) => check.id) },
   });
 };

@@ -1,6 +1,8 @@
 /** Reaches the stored BMCs from this replica. See "Power control" in ../DESIGN.md. */
+
 import { bmcPasswordContext, type PowerState } from '@quorate/core/api/host-bmc';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { formatDuration } from '@quorate/core/text/duration';
 import { type BmcCall, type BmcLogin, readHardwareIds, readPower, switchPower } from '@quorate/host/bmc';
 import { withTimeout } from '@quorate/kit/abort';
@@ -36,7 +38,7 @@ export const createBmcs = (context: BmcsContext, { readRecords }: Pick<Inventory
     if (record !== null) return record;
     throw new AppError('NOT_FOUND', {
       message: `${name} has no BMC`,
-      hint: `To add one, run "quorate host bmc set ${name}".`,
+      hint: advice`To add one, run ${step('edit-bmc', name)}.`,
     });
   };
   const readHostIds = async (signal: AbortSignal): Promise<HostIds> => {

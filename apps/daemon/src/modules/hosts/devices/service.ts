@@ -1,9 +1,12 @@
 /** Manages the named PCI and USB devices, and lists the hardware of hosts. See DESIGN.md. */
+
 import type { Consequence } from '@quorate/core/api/consequences';
 import { deviceKind, MAX_DEVICES } from '@quorate/core/api/devices';
 import type { ListHostDevicesOutput } from '@quorate/core/api/host-devices';
+import { toWarning } from '@quorate/core/api/warnings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { type DeviceDefinition, type DeviceMapping, isSameHardware } from '@quorate/core/placement/device-assignment';
+import { advice, step } from '@quorate/core/steps/advice';
 import { formatSelector } from '@quorate/core/vms/passthrough';
 import type { Compare } from '@quorate/etcd/api';
 import { requireConsent } from '../../../platform/consent/consent';
@@ -41,7 +44,7 @@ const requireUnreserved = (action: string, reservations: readonly Reservation[])
   if (names.length === 0) return;
   throw new AppError('IN_USE', {
     message: `cannot ${action}, because it is used by ${names.length === 1 ? 'VM' : 'the VMs'} ${formatNames(names)}`,
-    hint: `Stop each VM and remove the device first, for example with "quorate vm set ${names[0]} --device none".`,
+    hint: advice`Stop each VM and remove the device first, for example with ${step('edit-vm', names[0], '--device none')}.`,
   });
 };
 
@@ -174,8 +177,8 @@ export const createDevicesServices = (context: WriterContext, { calls, listHosts
       return inventory.allocationGuard;
     },
     findWarnings: ({ metadata: { name }, spec }) => {
-      const message = `No project may use this ${deviceKind.noun} yet. Run "quorate host device set ${name} --grant PROJECT".`;
-      return spec.projects.length === 0 ? [{ code: 'DEVICE_NOT_GRANTED', message }] : [];
+      const message = advice`No project may use this ${deviceKind.noun} yet. Run ${step('edit-device', name, '--grant PROJECT')}.`;
+      return spec.projects.length === 0 ? [toWarning('DEVICE_NOT_GRANTED', message)] : [];
     },
   });
 

@@ -7,6 +7,7 @@ import { HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
 import type { NetworkPlan } from '@quorate/core/hosts/network/plan';
 import type { NetworkTrial } from '@quorate/core/hosts/network/report';
 import { REVERT_CAUSES } from '@quorate/core/hosts/network/text';
+import { advice, step, stepsOf, type Wording } from '@quorate/core/steps/advice';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import * as z from 'zod';
 import type { ServiceContext } from '../../../platform/context';
@@ -124,21 +125,23 @@ const toNextHost = ({ hosts: [, ...hosts] }: NetworkOperation, note: string): Ou
 
 /** Waits for a host that the change may have disconnected, but not forever, because HA must not stay suspended. */
 const withDeadline =
-  (step: NetworkStep): NetworkStep =>
+  (run: NetworkStep): NetworkStep =>
   async (deps, operation, context) => {
     const { data, stepAtMs } = operation;
-    const outcome = await step(deps, operation, context).catch((error: unknown) => {
+    const outcome = await run(deps, operation, context).catch((error: unknown) => {
       if (!isHostAway(error)) throw error;
       return { kind: 'wait', detail: toAppError(error).message } as const;
     });
     if (outcome.kind !== 'wait' || deps.clock.now() - stepAtMs <= 1_000 * data.timeoutSeconds + RETURN_WAIT_MS)
       return outcome;
     const name = getHost(data);
+    const hint = advice`The host reverts an unverified change, also at its next boot. Check that it is running, and then run ${step('show-host-network', name)}.`;
     return {
       kind: 'fail',
       code: 'HOST_SERVICE_UNREACHABLE',
       message: `the outcome of the network change on ${name} is unknown: ${outcome.detail}`,
-      hint: `The host reverts an unverified change, also at its next boot. Check that it is running, and then run "quorate host network show ${name}".`,
+      hint: String(hint),
+      ...stepsOf(hint),
     };
   };
 
@@ -193,8 +196,8 @@ const verify: NetworkStep = async (deps, operation, { signal: stepSignal }) => {
   const name = getHost(data);
   const { witnessNames, excused } = requireTrial(data);
   const signal = withTimeout(stepSignal, ROUND_TIMEOUT_MS);
-  const waitFor = (problems: readonly string[]) =>
-    ({ kind: 'wait', detail: problems.slice(0, MAX_QUOTED_PROBLEMS).join('; ') }) as const;
+  const waitFor = (problems: readonly Wording[]) =>
+    ({ kind: 'wait', detail: problems.slice(0, MAX_QUOTED_PROBLEMS).join('; '), ...stepsOf(...problems) }) as const;
   try {
     const { trial, links, problems } = await deps.calls(name).call('verifyNetwork', { id }, signal);
     if (trial.phase === 'reverted') return toRevertFailure(operation, trial);
@@ -202,9 +205,9 @@ const verify: NetworkStep = async (deps, operation, { signal: stepSignal }) => {
     if (problems.length > 0) return waitFor(problems);
     const neighborhood = await raceAbort(readNeighborhood(deps, { name, witnessNames }, signal), signal);
     const checks = listChecks(neighborhood, links).filter(({ key }) => !excused.includes(key));
-    const failures = (await runChecks(deps.calls, checks, signal)).map(({ message }) => message);
+    const failures: Wording[] = (await runChecks(deps.calls, checks, signal)).map(({ message }) => message);
     if (trial.needsConfirmation && trial.phase !== 'confirmed')
-      failures.push(`an administrator must confirm it with "quorate host network apply --confirm ${name}"`);
+      failures.push(advice`an administrator must confirm it with ${step('confirm-host-network', name)}`);
     return failures.length > 0 ? waitFor(failures) : { kind: 'next' };
   } catch (error) {
     stepSignal.throwIfAborted();

@@ -1,4 +1,5 @@
 /** Previews and starts changes of the hosts' networks. See DESIGN.md. */
+
 import type {
   ApplyHostNetworkInput,
   ConnectLanInput,
@@ -9,6 +10,7 @@ import type {
 } from '@quorate/core/api/host-networks';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { NetworkPlan } from '@quorate/core/hosts/network/plan';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { ServiceContext } from '../../../platform/context';
 import type { MutationContext } from '../../../platform/store/txn';
 import { findHost } from '../../nodes/host-service/cluster-hosts';
@@ -70,7 +72,7 @@ export const createHostNetworksService = (deps: ChangeDeps & Pick<ServiceContext
     if (call === 'revertNetwork' && trial.phase === 'committed')
       throw new AppError('CONFLICT', {
         message: `${name} has already committed this network change`,
-        hint: 'Change the settings back with "quorate host network set".',
+        hint: advice`Change the settings back with ${step('edit-host-network')}.`,
       });
     return trial;
   };

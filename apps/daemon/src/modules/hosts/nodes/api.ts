@@ -15,6 +15,7 @@ import type { Warning } from '@quorate/core/api/warnings';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { EventType } from '@quorate/core/events/event';
 import { nodeCalls } from '@quorate/core/nodes/node-wire';
+import { advice, joinAdvice, step } from '@quorate/core/steps/advice';
 import { pluralize } from '@quorate/core/text/format';
 import { withTimeout } from '@quorate/kit/abort';
 import { requireConsent } from '../../../platform/consent/consent';
@@ -247,17 +248,17 @@ const listContents = async (
     {
       names: vms,
       problem: `${name} still has these VMs`,
-      remedy: `Migrate the VMs with "quorate host maintenance --vms-only ${name}", or delete them.`,
+      remedy: advice`Migrate the VMs with ${step('drain-host', name)}, or delete them.`,
     },
     {
       names: backedUp,
       problem: `${name} stores the only copy of backups of these VMs`,
-      remedy: `Create new VM backups in another location, then delete the backups on this host (see "quorate backup list"). ${getDeletedBackupsHint(deadlinesMs)}`,
+      remedy: advice`Create new VM backups in another location, then delete the backups on this host (see ${step('show-vm-backups')}). ${getDeletedBackupsHint(deadlinesMs)}`,
     },
     {
       names: await imagesOnlyOn(name, signal),
       problem: `${name} may store the only copy of these images`,
-      remedy: 'Copy each image to another host with "quorate image copy", or delete it.',
+      remedy: advice`Copy each image to another host with ${step('copy-image')}, or delete it.`,
     },
   ].flatMap(({ names, problem, remedy }) =>
     names.length === 0 ? [] : [{ text: `${problem}: ${formatNames(names)}`, remedy }],
@@ -270,7 +271,7 @@ const requireEmpty: (...args: Parameters<typeof listContents>) => Promise<void> 
   if (found.length > 0)
     throw new AppError('IN_USE', {
       message: found.map(({ text }) => text).join('; '),
-      hint: `${found.map(({ remedy }) => remedy).join(' ')} If the host is permanently gone, use --force to abandon its VMs, backups and images.`,
+      hint: advice`${joinAdvice(found.map(({ remedy }) => remedy))} If the host is permanently gone, use --force to abandon its VMs, backups and images.`,
     });
 };
 
@@ -297,7 +298,7 @@ const deleteNode = async (
       if (publicKeyPem === null && record.isAlive)
         throw new AppError('CONFLICT', {
           message: `cannot delete host ${name}, because it is part of the control plane and would immediately register again`,
-          hint: `To remove the whole host, run "quorate host remove ${name}". To keep its host, set node.enabled: false in its configuration, and restart it.`,
+          hint: advice`To remove the whole host, run ${step('remove-host', name)}. To keep its host, set node.enabled: false in its configuration, and restart it.`,
         });
       const { vms, allocationGuard } = await vmsStore.inventory(signal);
       const vmNames = vms.filter((vm) => vm.value.node === name).map((vm) => vm.value.spec.name);

@@ -2,6 +2,7 @@
 
 import { HOST_REPLACEMENT_STATES } from '@quorate/core/api/host-replacements';
 import { isTaskOpen } from '@quorate/core/api/tasks';
+import { advice, step, stepsOf } from '@quorate/core/steps/advice';
 import { pluralize } from '@quorate/core/text/format';
 import {
   actAs,
@@ -37,12 +38,9 @@ export const defineReplacement = (deps: ReplacementDeps): OperationDefinition<Re
     join: {
       title: 'waiting for the new host',
       run: async ({ data }, { signal }) => {
-        const command = `"quorate host replace --finish ${data.name}"`;
-        const joined = `the new host has joined. Finish the replacement with ${command}`;
-        return {
-          kind: 'pause',
-          detail: (await hasJoined(deps, data, signal)) ? joined : 'the new host has not joined yet',
-        };
+        if (!(await hasJoined(deps, data, signal))) return { kind: 'pause', detail: 'the new host has not joined yet' };
+        const joined = advice`the new host has joined. Finish the replacement with ${step('finish-host-replacement', data.name)}`;
+        return { kind: 'pause', detail: String(joined), ...stepsOf(joined) };
       },
     },
     network: { title: 'taking over the network configuration', run: waitForNetwork.bind(null, deps) },
@@ -85,11 +83,13 @@ const waitForNetwork: ReplacementStep = async ({ networks }, { data }, { signal 
   const change = id === null ? null : await networks.find(id, signal);
   if (change !== null && isTaskOpen(change)) return { kind: 'wait', detail: change.detail ?? '' };
   if (id === null || change?.state === 'succeeded') return { kind: 'next', changes: { network: undefined } };
+  const hint = advice`Fix the cause, and run ${step('finish-host-replacement', data.name)} again.`;
   return {
     kind: 'fail',
     code: 'HOST_REPLACEMENT_INCOMPLETE',
     message: change?.failure?.message ?? 'the network change was canceled',
-    hint: `Fix the cause, and run "quorate host replace --finish ${data.name}" again.`,
+    hint: String(hint),
+    ...stepsOf(hint),
   };
 };
 
@@ -124,11 +124,13 @@ const restoreLostVms: ReplacementStep = async (
     ...failures.map((failure) => `Failed to restore VM ${failure}.`),
   );
   if (failures.length === 0) return { kind: 'next', notes };
+  const hint = advice`Fix the causes, and run ${step('finish-host-replacement', name)} again.`;
   return {
     kind: 'fail',
     code: 'HOST_REPLACEMENT_INCOMPLETE',
     message: `restored ${pluralize(restoredVms, 'VM')}, but failed to restore ${formatNames(failures)}`,
-    hint: `Fix the causes, and run "quorate host replace --finish ${name}" again.`,
+    hint: String(hint),
+    ...stepsOf(hint),
     notes,
   };
 };

@@ -1,10 +1,12 @@
 /** Finds the dead host that a replacement concerns, and removes it. See DESIGN.md. */
+
 import type { HostReplacementPlan } from '@quorate/core/api/host-replacements';
 import { isTaskOpen } from '@quorate/core/api/tasks';
 import { withMaintenance } from '@quorate/core/cluster/duties';
 import { isUp } from '@quorate/core/cluster/member';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { type OldNetwork, toOldNetwork } from '@quorate/core/hosts/network/takeover';
+import { advice, step } from '@quorate/core/steps/advice';
 import { nodeSerial } from '@quorate/pki/names';
 import type { Operation } from '../../../platform/operations/definition';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
@@ -33,7 +35,7 @@ export const findOldHost = async (
   if (earlier !== null && isTaskOpen(earlier) && (isMemberTaken || (isNodeTaken && earlier.step !== 'remove')))
     throw new AppError('CONFLICT', {
       message: `a new host has already joined as ${name}`,
-      hint: `Run "quorate host replace --finish ${name}". To replace the new host too, cancel this replacement first.`,
+      hint: advice`Run ${step('finish-host-replacement', name)}. To replace the new host too, cancel this replacement first.`,
     });
   if (isOnline || node?.isAlive)
     throw new AppError('HOST_ONLINE', { message: `host ${name} is online, and cannot be replaced` });

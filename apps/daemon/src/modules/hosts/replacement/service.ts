@@ -1,4 +1,5 @@
 /** Replaces a dead host with a blank one. See DESIGN.md. */
+
 import {
   type FinishHostReplacementInput,
   type HostReplacement,
@@ -11,6 +12,7 @@ import { isTaskOpen, type Task } from '@quorate/core/api/tasks';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { planTakeover } from '@quorate/core/hosts/network/takeover';
+import { advice, step, stepsOf } from '@quorate/core/steps/advice';
 import { withTimeout } from '@quorate/kit/abort';
 import type { Operation } from '../../../platform/operations/definition';
 import type { OperationKind } from '../../../platform/operations/service';
@@ -65,7 +67,7 @@ const requireLatest = async (deps: Deps, name: string, signal: AbortSignal): Pro
   if (latest !== null) return latest;
   throw new AppError('NOT_FOUND', {
     message: `host ${name} has no replacement`,
-    hint: `To replace a dead host, run "quorate host replace ${name}".`,
+    hint: advice`To replace a dead host, run ${step('replace-host', name)}.`,
   });
 };
 
@@ -152,11 +154,11 @@ const waitForRemoval = async (deps: Deps, first: Operation<Replacement>, signal:
     await deps.clock.sleep(REMOVAL_POLL_MS, signal);
     operation = await requireLatest(deps, name, signal);
   }
-  const { step, failure, detail } = operation;
+  const { failure, detail } = operation;
   if (!isTaskOpen(operation) || operation.isCanceled)
     throw new AppError('CONFLICT', { message: `the replacement of host ${name} has ended in the meantime` });
-  if (step !== 'remove') return operation;
-  const hint = `Run "quorate host replace ${name}" again.`;
+  if (operation.step !== 'remove') return operation;
+  const hint = advice`Run ${step('replace-host', name)} again.`;
   if (failure === null)
     throw new AppError('TIMEOUT', {
       message: `the old host is still being removed${detail ? `: ${detail}` : ''}`,
@@ -165,6 +167,7 @@ const waitForRemoval = async (deps: Deps, first: Operation<Replacement>, signal:
   throw new AppError(isErrorCode(failure.code) ? failure.code : 'OPERATION_FAILED', {
     message: failure.message,
     hint: failure.hint ?? hint,
+    ...stepsOf(failure),
   });
 };
 
@@ -207,19 +210,18 @@ const finish = async (
   if (state === 'removing' || !(await hasJoined(deps, latest.data, signal)))
     throw new AppError('CONFLICT', {
       message: `the new host ${name} has not joined yet, or is not ready`,
-      hint: `Run the command of the invitation on the new host. For a new invitation, run "quorate host replace ${name}".`,
+      hint: advice`Run the command of the invitation on the new host. For a new invitation, run ${step('replace-host', name)}.`,
     });
   if (fallbackPool !== undefined) await deps.pools.get(fallbackPool, signal);
   const networkTaskId = await takeOverNetwork(deps, { ...input, network: latest.data.network }, mutation);
   const setUp = { by: mutation.actor.name, networkTaskId, restoreVms, fallbackPool };
-  const step = 'network';
   if (isTaskOpen(latest)) {
     const proceed = (current: Operation<Replacement>) =>
-      current.state === 'stopped' || current.step === 'join' ? { step, changes: { setUp } } : null;
+      current.state === 'stopped' || current.step === 'join' ? { step: 'network', changes: { setUp } } : null;
     return replacements.toTask(await replacements.update(latest.id, proceed, signal));
   }
   // The VMs can also be restored after the replacement has ended.
-  const beginning = { title: toTitle(name), step, data: { ...latest.data, setUp } };
+  const beginning = { title: toTitle(name), step: 'network' as const, data: { ...latest.data, setUp } };
   return replacements.toTask(
     await replacements.start({ mutation, subject: { type: 'host', name } }, async () => beginning),
   );

@@ -4,7 +4,9 @@
  * cloud-init merges user data over vendor data. Mappings are merged key by key, and every other value of the user data
  * replaces Quorate's value. An entry of `users` with the default user's name is the exception: it loses to `user`.
  */
-import type { Warning } from '@quorate/core/api/warnings';
+
+import { toWarning, type Warning } from '@quorate/core/api/warnings';
+import { advice, step } from '@quorate/core/steps/advice';
 import { parseAuthorizedKey } from '@quorate/core/vms/authorized-keys';
 import { isSystemAccount, isSystemGroup } from '@quorate/core/vms/guest-accounts';
 import type { SeedSettings } from '@quorate/core/vms/seed-calls';
@@ -94,8 +96,8 @@ export const checkHasLogin = (vm: string, login: Login, userData: UserDataConten
   }
   if (hasCredentials(userData?.config ?? {})) return [];
   const consequence = userData?.isOpaque ? 'unless its user data sets up a login' : 'unless its image has an account';
-  const message = `VM ${vm} has no SSH key and no password, so you cannot log in ${consequence}. To add a key, run "quorate vm cloud-init set ${vm} --ssh-key FILE".`;
-  return [{ code: 'NO_LOGIN', message }];
+  const message = advice`VM ${vm} has no SSH key and no password, so you cannot log in ${consequence}. To add a key, run ${step('edit-cloud-init', vm, '--ssh-key FILE')}.`;
+  return [toWarning('NO_LOGIN', message)];
 };
 
 const findOverriddenFields = ({ user, passwordHash, sshKeys }: Login, config: Mapping): string[] => {

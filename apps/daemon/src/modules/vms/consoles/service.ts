@@ -2,10 +2,12 @@
  * Opens streams to the serial and VNC consoles and to the TCP ports of VMs, and limits the number of streams that are
  * open through this replica. The service never reads or stores their data.
  */
+
 import type { Duplex } from 'node:stream';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { VmConsoleInput } from '@quorate/core/api/vm-console';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { vmStreams } from '@quorate/core/vms/vm-calls';
 import type { ServiceContext } from '../../../platform/context';
 import { createVmsStore } from '../../resources/definitions/vm';
@@ -96,7 +98,7 @@ export const createConsoles = ({ links, findVm }: ConsolesDeps): Consoles => {
       if (vm === null)
         throw new AppError('NOT_FOUND', {
           message: `VM ${name} does not exist`,
-          hint: 'Run "quorate vm list" to list the VMs.',
+          hint: advice`Run ${step('list-vms')} to list the VMs.`,
         });
       if (!links.connectedNodes().includes(vm.node))
         throw new AppError('NODE_UNREACHABLE', {

@@ -3,6 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { type HaStatus, listAwaitedNodes, MAX_HA_REASON_LENGTH } from '@quorate/core/api/ha';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { awaitsNodes } from '../../../platform/restore-hold';
 import { commit, type Idempotency, type Txn } from '../../../platform/store/txn';
 import { getSuspensionId, isConfirmedOff, isReplaced, mayBeDisarmed } from '../../resources/definitions/ha-suspension';
@@ -119,7 +120,7 @@ export const createHaOperations = (deps: HaDeps) => {
         if (clock.monotonic() >= untilMs)
           throw new AppError('TIMEOUT', {
             message: `these hosts have not confirmed the suspension of HA: ${awaited.map(({ name }) => name).join(', ')}`,
-            hint: 'Reconnect each host. If a host is powered off, run "quorate host confirm-off NODE".',
+            hint: advice`Reconnect each host. If a host is powered off, run ${step('confirm-host-off', null, 'NODE')}.`,
           });
       }
     },
@@ -223,7 +224,7 @@ const planPermit = async (deps: HaDeps, { name, stored, mark }: Host, signal: Ab
   if (node === undefined && stored.permit === null)
     throw new AppError('NOT_FOUND', {
       message: `host ${name} does not exist`,
-      hint: 'Run "quorate cluster ha" to list the hosts.',
+      hint: advice`Run ${step('show-ha')} to list the hosts.`,
     });
   if (node?.isAlive && !isReplaced(stored)) {
     // The permit and the pins belong to the new host.

@@ -4,6 +4,7 @@
  */
 
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { claimRequests, Grant, ProcessRef } from '@quorate/core/vms/claims';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import type * as z from 'zod';
@@ -253,7 +254,7 @@ const previousClaimsError = (name: string, ttlSeconds: number): AppError =>
 const mayStillRunError = (name: string, node: string, reason: string): AppError =>
   new AppError('VM_BUSY', {
     message: `VM ${name} may still be running on host ${node}, which ${reason}`,
-    hint: `Reconnect the host, or power it off and run "quorate host confirm-off ${node}".`,
+    hint: advice`Reconnect the host, or power it off and run ${step('confirm-host-off', node)}.`,
     data: { isFinal: false },
   });
 

@@ -2,9 +2,11 @@
  * Records a start, a stop or an edit as a change of the VM's spec, which `converge.ts` then sends to the node. The
  * change becomes a job if it includes one-time work.
  */
+
 import { randomBytes } from 'node:crypto';
 import { type VmChange, VmChangeSchema, type VmTask } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { DesiredPower } from '@quorate/core/vms/change-result';
 import type { TaskKindName } from '@quorate/core/vms/task-kinds';
 import type { Op } from '@quorate/etcd/api';
@@ -99,7 +101,7 @@ const writeChange = async <Input extends Named>(
   if (kind === 'vm.edit' && redefinition.length > 0)
     throw new AppError('VM_STATE', {
       message: `VM ${name} cannot be edited, because it was not found after the cluster was restored`,
-      hint: `Connect the hosts that are offline or that joined after the backup. If no host runs the VM, run "quorate vm stop ${name}", and edit it again.`,
+      hint: advice`Connect the hosts that are offline or that joined after the backup. If no host runs the VM, run ${step('stop-vm', name)}, and edit it again.`,
     });
   const planned = await plan(current, input, signal);
   const { record: after = current, power, needsJob, warnings, allocationGuard, ops = [] } = planned;

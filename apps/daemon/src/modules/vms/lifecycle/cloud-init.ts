@@ -1,11 +1,13 @@
 /** Plans and writes the cloud-init seed of a new VM, and changes the cloud-init settings of an existing VM. */
+
 import { randomBytes } from 'node:crypto';
 import type { CheckCloudInitInput, SetCloudInitInput } from '@quorate/core/api/cloud-init';
 import { TINY_IMAGE } from '@quorate/core/api/images';
 import type { VmRequestSpec } from '@quorate/core/api/vm-spec';
 import type { VmTask } from '@quorate/core/api/vms';
-import type { Warning } from '@quorate/core/api/warnings';
+import { toWarning, type Warning } from '@quorate/core/api/warnings';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { SeedChangeSchema, type SeedSettings, seedCalls } from '@quorate/core/vms/seed-calls';
 import { getVolumePrefix, type VmNic, type VmSpec } from '@quorate/core/vms/vm';
@@ -127,9 +129,9 @@ const windowsRerunWarning = (name: string): Warning => ({
 
 /** Returns the warnings about the seed of a VM whose NICs are new or have changed. */
 export const getSeedNetworkWarnings = ({ name, cloudInit, profile, seed }: VmSpec): Warning[] => {
-  const message = `VM ${name} has a custom network configuration, and Quorate updates only the MACs in that configuration. Check its addresses and interfaces, or run "quorate vm cloud-init set ${name} --no-network-config".`;
+  const message = advice`VM ${name} has a custom network configuration, and Quorate updates only the MACs in that configuration. Check its addresses and interfaces, or run ${step('edit-cloud-init', name, '--no-network-config')}.`;
   return [
-    ...(cloudInit?.hasNetworkConfig ? [{ code: 'NETWORK_CONFIG_MISMATCH', message }] : []),
+    ...(cloudInit?.hasNetworkConfig ? [toWarning('NETWORK_CONFIG_MISMATCH', message)] : []),
     ...(profile === 'windows' && seed !== null ? [windowsRerunWarning(name)] : []),
   ];
 };
@@ -138,15 +140,15 @@ export const getSeedNetworkWarnings = ({ name, cloudInit, profile, seed }: VmSpe
 export const getClonedSeedWarnings = (spec: VmSpec): Warning[] => {
   const message = `If the custom network configuration has static addresses, VM ${spec.name} does not get it, and Quorate configures the NICs instead.`;
   return getSeedNetworkWarnings(spec).map((warning) =>
-    warning.code === 'NETWORK_CONFIG_MISMATCH' ? { ...warning, message } : warning,
+    warning.code === 'NETWORK_CONFIG_MISMATCH' ? toWarning(warning.code, message) : warning,
   );
 };
 
 /** A seed has the login in the form for Windows or for other guests, and a password's hash cannot be converted. */
 export const getSeedProfileWarnings = (before: VmSpec, { name, profile, seed }: VmSpec): Warning[] => {
-  const message = `The cloud-init login of VM ${name} was written for its previous profile. Set the user and the password again with "quorate vm cloud-init set ${name}".`;
+  const message = advice`The cloud-init login of VM ${name} was written for its previous profile. Set the user and the password again with ${step('edit-cloud-init', name)}.`;
   const hasOtherForm = (before.profile === 'windows') !== (profile === 'windows');
-  return seed !== null && hasOtherForm ? [{ code: 'SEED_OF_OTHER_PROFILE', message }] : [];
+  return seed !== null && hasOtherForm ? [toWarning('SEED_OF_OTHER_PROFILE', message)] : [];
 };
 
 /**
@@ -181,7 +183,7 @@ const planChange = async (
   if (input.useSavedKeys && savedKeys.length === 0)
     throw new AppError('INVALID_INPUT', {
       message: 'you have no saved SSH keys',
-      hint: 'Save a key with "quorate account ssh-key create NAME FILE".',
+      hint: advice`Save a key with ${step('add-ssh-key', null, 'NAME FILE')}.`,
     });
   const requested = await toSeedSettings(input, savedKeys, spec);
   if (hasCredentials(requested)) requested.user ??= await findFirstUser(deps, spec, signal);

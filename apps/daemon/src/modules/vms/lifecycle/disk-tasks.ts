@@ -1,6 +1,7 @@
 /** The job handlers that add, replace and delete a disk. `disks.ts` validates the requests. */
 
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { includesVolume, SlottedDiskSchema, type VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
@@ -47,7 +48,7 @@ const attach = async (task: CommittingTask, spec: VmSpec, { slot }: SlottedDisk)
 export const diskInUseError = (name: string, slot: number): AppError =>
   new AppError('IN_USE', {
     message: `the guest of VM ${name} has not released disk ${slot} yet`,
-    hint: `Unmount the disk in the guest, or run "quorate vm reboot ${name}". Then repeat the request.`,
+    hint: advice`Unmount the disk in the guest, or run ${step('reboot-vm', name)}. Then repeat the request.`,
   });
 
 /** Sends a spec in which the disk is not attached, and throws `IN_USE` unless the disk is then closed. */

@@ -2,8 +2,10 @@
  * Adds, detaches, attaches, edits and deletes the disks of a VM. Adding, replacing and deleting are jobs
  * (`disk-tasks.ts`). The others are changes of the spec. See "Disks and CDs" in DESIGN.md.
  */
+
 import type { AddVmDiskInput, DeleteVmDiskInput, EditVmDiskInput, VmDiskInput } from '@quorate/core/api/vm-disks';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore';
 import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
 import { getVolumePrefix, MAX_DISKS, type VmSpec } from '@quorate/core/vms/vm';
@@ -36,7 +38,7 @@ export const requireDisk = (spec: VmSpec, slot: number): SlottedDisk => {
   if (disk !== undefined) return disk;
   throw new AppError('NOT_FOUND', {
     message: `VM ${spec.name} has no disk ${slot}`,
-    hint: `Run "quorate vm disk list ${spec.name}" to list the VM's disks.`,
+    hint: advice`Run ${step('list-vm-disks', spec.name)} to list the VM's disks.`,
   });
 };
 
@@ -95,7 +97,7 @@ export const createDiskOperations = (deps: VmsDeps, hooks: ChangeHooks) => {
       if (requireDisk(spec, disk).slot === FIRST_DISK_SLOT)
         throw new AppError('INVALID_INPUT', {
           message: `disk ${disk} of VM ${spec.name} cannot be detached, because it is the VM's system disk`,
-          hint: `To start the VM from an ISO image, run "quorate vm start ${spec.name} --boot-iso IMAGE".`,
+          hint: advice`To start the VM from an ISO image, run ${step('start-vm', spec.name, '--boot-iso IMAGE')}.`,
         });
       requireRestoreComplete(spec);
       const attachedSlots = getAttachedSlots(spec).filter((slot) => slot !== disk);
@@ -139,7 +141,7 @@ const planAdd = async (
   if (slot === undefined)
     throw new AppError('QUOTA_EXCEEDED', {
       message: `a VM can have at most ${MAX_DISKS} disks, including unused disks`,
-      hint: `Delete a disk with "quorate vm disk delete ${spec.name} DISK".`,
+      hint: advice`Delete a disk with ${step('delete-vm-disk', spec.name, 'DISK')}.`,
     });
   const cluster = await readPlacementState(deps, signal);
   const defaultPool = requireDisk(spec, FIRST_DISK_SLOT).volume.pool;
@@ -172,7 +174,7 @@ const planDelete = (record: VmRecord, { name, disk: slot, confirm }: DeleteVmDis
   if (getAttachedSlots(spec).includes(slot))
     throw new AppError('IN_USE', {
       message: `disk ${slot} of VM ${name} is attached`,
-      hint: `Detach the disk first with "quorate vm disk detach ${name} ${slot}".`,
+      hint: advice`Detach the disk first with ${step('detach-vm-disk', name, String(slot))}.`,
     });
   requireDestroyable(spec, slot, confirm);
   return { payload: { disk }, audited: toAuditedChange(record, withoutDisk(spec, slot)) };
@@ -185,7 +187,7 @@ const requireDestroyable = (spec: VmSpec, slot: number, confirm: string | undefi
   if (snapshots.length > 0)
     throw new AppError('IN_USE', {
       message: `disk ${slot} of VM ${name} is part of these snapshots: ${snapshots.map((entry) => entry.name).join(', ')}`,
-      hint: `Delete them first with "quorate vm snapshot delete ${name} SNAPSHOT".`,
+      hint: advice`Delete them first with ${step('delete-vm-snapshot', name, 'SNAPSHOT')}.`,
     });
   if (confirm !== name)
     throw new AppError('CONFIRMATION_REQUIRED', {

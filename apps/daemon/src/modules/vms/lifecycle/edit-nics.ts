@@ -2,10 +2,11 @@
 
 import type { NicRequest } from '@quorate/core/api/vm-spec';
 import type { UpdateVmInput } from '@quorate/core/api/vms';
-import type { Warning } from '@quorate/core/api/warnings';
+import { toWarning, type Warning } from '@quorate/core/api/warnings';
 import { AppError } from '@quorate/core/errors/app-error';
 import { findDefaultRouteNic, preservesClients } from '@quorate/core/networks/default-route';
 import { findBridgeProblem, getVlan } from '@quorate/core/networks/nic-options';
+import { advice, step, type Wording } from '@quorate/core/steps/advice';
 import { getSlot, MAX_NICS, type VmNic, type VmSpec } from '@quorate/core/vms/vm';
 import { findProxyConflicts, readVnis } from '../../networks/assignments';
 import type { VmRecord } from '../../resources/definitions/vm';
@@ -52,12 +53,12 @@ export const planEditedNics = async (
 
 /** Warns if the default route of a running guest moves, or if an edit leaves a NIC that cannot reply to other subnets. */
 export const getDefaultRouteWarnings = ({ spec, desired }: VmRecord, nics: readonly VmNic[]): Warning[] => {
-  const warn = (message: string) => [{ code: 'DEFAULT_ROUTE', message }];
+  const warn = (message: Wording) => [toWarning('DEFAULT_ROUTE', message)];
   const [before, after] = [spec.nics, nics].map(findDefaultRouteNic);
   if (nics === spec.nics || before === undefined || after === undefined) return [];
   if (before.mac !== after.mac && desired === 'running')
     return warn(
-      `The default route of VM ${spec.name} moves to network ${after.network.name}. The guest may have no default route, or the old one, until you run "quorate vm reboot ${spec.name}".`,
+      advice`The default route of VM ${spec.name} moves to network ${after.network.name}. The guest may have no default route, or the old one, until you run ${step('reboot-vm', spec.name)}.`,
     );
   const isNewOnLan = (nic: VmNic): boolean =>
     nic.network.type === 'bridge' &&
@@ -68,7 +69,7 @@ export const getDefaultRouteWarnings = ({ spec, desired }: VmRecord, nics: reado
   );
   if (affected === undefined) return [];
   return warn(
-    `The default route of VM ${spec.name} is in network ${after.network.name}, so clients in other subnets get no replies through network ${affected.network.name}. To move the route, run "quorate vm nic set ${spec.name} ${getSlot(affected, nics.indexOf(affected))} --default-route on".`,
+    advice`The default route of VM ${spec.name} is in network ${after.network.name}, so clients in other subnets get no replies through network ${affected.network.name}. To move the route, run ${step('edit-vm-nic', spec.name, `${getSlot(affected, nics.indexOf(affected))} --default-route on`)}.`,
   );
 };
 
@@ -98,7 +99,7 @@ export const toNicRequests = (
   if (unknown !== undefined)
     throw new AppError('NOT_FOUND', {
       message: `VM ${name} has no NIC in slot ${unknown}`,
-      hint: `Run "quorate vm nic list ${name}" to list the NICs.`,
+      hint: advice`Run ${step('list-vm-nics', name)} to list the NICs.`,
     });
   const kept = current.flatMap(({ network, mac, forwards }, index): NicRequest[] => {
     if (slots[index] === removeNic) return [];
@@ -111,7 +112,7 @@ export const toNicRequests = (
   if (addNic !== undefined && kept.length === MAX_NICS)
     throw new AppError('INVALID_INPUT', {
       message: `VM ${name} already has the maximum of ${MAX_NICS} NICs`,
-      hint: `Remove a NIC with "quorate vm nic delete ${name} SLOT".`,
+      hint: advice`Remove a NIC with ${step('delete-vm-nic', name, 'SLOT')}.`,
     });
   return addNic === undefined ? kept : [...kept, addNic];
 };

@@ -3,6 +3,7 @@
 import { type ResizeVmInput, type UpdateVmInput, UpdateVmInputSchema } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toBytes } from '@quorate/core/resources/size';
+import { advice, step } from '@quorate/core/steps/advice';
 import { formatBytes } from '@quorate/core/text/format';
 import { listMissingFirmwareKinds } from '@quorate/core/vms/firmware';
 import { listPendingChanges } from '@quorate/core/vms/pending-changes';
@@ -114,7 +115,7 @@ const planEdit = async (
   if (ha && unsharedDisk !== undefined)
     throw new AppError('INVALID_INPUT', {
       message: `high availability requires a shared storage pool, but VM ${current.name} has a disk in pool ${unsharedDisk.volume.pool.name}, which is not shared`,
-      hint: `Migrate the VM to a shared pool first: "quorate vm migrate ${current.name} --pool POOL".`,
+      hint: advice`Migrate the VM to a shared pool first: ${step('migrate-vm', current.name, '--pool POOL')}.`,
     });
   const nics = await planEditedNics(deps, { record, input, planNics }, signal);
   const spec = {

@@ -2,12 +2,14 @@
  * The job that imports a VM, and the requests that a client sends while the job runs. The data passes from the client
  * through any replica to the VM's node. See "Importing a VM" in ../DESIGN.md.
  */
+
 import type { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import type { VmImportStatus } from '@quorate/core/api/vm-import';
 import type { VmTask } from '@quorate/core/api/vms';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { isInService } from '@quorate/core/nodes/node';
+import { advice, step } from '@quorate/core/steps/advice';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { LOCAL_POOL } from '@quorate/core/storage/pool-types';
 import { backupCalls } from '@quorate/core/vm-backups/backup-calls';
@@ -85,7 +87,7 @@ export const createImportTransfer = (deps: VmsDeps) => ({
   /** Throws `IMPORT_SOURCE_INVALID`, `IMAGE_INVALID`, `UNSUPPORTED` for a missing tool, or `NODE_UNREACHABLE`. */
   decompressImport: async (input: z.infer<typeof CompressedStartSchema>, signal: AbortSignal) => {
     const message = 'no host with QEMU is ready to decompress the source';
-    let failure: unknown = new AppError('NODE_UNREACHABLE', { message, hint: 'Run "quorate host list".' });
+    let failure: unknown = new AppError('NODE_UNREACHABLE', { message, hint: advice`Run ${step('list-hosts')}.` });
     const nodes = (await deps.nodes(signal)).filter((node) => isInService(node) && node.qemuVersion !== null);
     for (const { name: node } of nodes.slice(0, 3))
       try {

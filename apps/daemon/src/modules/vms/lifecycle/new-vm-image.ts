@@ -2,11 +2,13 @@
  * Finds the image of a new VM, and fills in the parts of the request that depend on the image. A catalog image that the
  * cluster does not have yet is downloaded by the job that creates the VM.
  */
+
 import { isCatalogImageName } from '@quorate/core/api/image-catalogs';
 import type { VmRequestSpec } from '@quorate/core/api/vm-spec';
 import { resolveImageName } from '@quorate/core/catalog/public-images';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toBytes } from '@quorate/core/resources/size';
+import { advice, joinAdvice, step } from '@quorate/core/steps/advice';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { getDefaultSize } from '@quorate/core/vms/vm-defaults';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
@@ -127,8 +129,11 @@ const findDiskImage = async (deps: VmsDeps, { project, request, nodes }: NewVm, 
     return requireImage(deps, { name, kind: 'disk', project }, signal).catch(async (error: unknown) => {
       if (!isAppError(error, 'NOT_FOUND')) throw error;
       const suggestion = await deps.catalogs.suggest(name, signal);
-      const hint = `${suggestion ?? ''} Run "quorate image list" or "quorate image catalog list" to list the images.`;
-      throw new AppError('NOT_FOUND', { message: error.message, hint: hint.trim(), data: error.data });
+      const hint = joinAdvice([
+        suggestion,
+        advice`Run ${step('list-images')} or ${step('list-catalog-images')} to list the images.`,
+      ]);
+      throw new AppError('NOT_FOUND', { message: error.message, hint, data: error.data });
     });
   const entry = await deps.catalogs.find(name, signal);
   const { arch } = planNewSettings({ input: request, image: entry.defaults, nodes });

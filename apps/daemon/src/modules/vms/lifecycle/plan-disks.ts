@@ -7,6 +7,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import type { ProjectSpec } from '@quorate/core/projects/project';
 import { isAllowed } from '@quorate/core/projects/project-limits';
 import { toBytes } from '@quorate/core/resources/size';
+import { advice, step } from '@quorate/core/steps/advice';
 import { findHaStorageProblem } from '@quorate/core/vms/new-vm-storage';
 import { type DiskLimits, getSlot, type PoolLocation, type VmDisk, type VmSpec } from '@quorate/core/vms/vm';
 import { DISK_BUSES, FIRST_DISK_SLOT, getDiskBus, getDiskSerial } from '@quorate/core/vms/vm-disks';
@@ -194,7 +195,7 @@ export const choosePool = async (
   if (problem !== null)
     throw new AppError('INVALID_INPUT', {
       message: problem,
-      hint: 'Use a shared pool. An administrator can set up replicated storage on three hosts with "quorate storage enable", or connect a storage server with "quorate storage create --shared".',
+      hint: advice`Use a shared pool. An administrator can set up replicated storage on three hosts with ${step('enable-storage')}, or connect a storage server with ${step('create-pool', null, '--shared')}.`,
     });
   const chosen =
     request.pool === undefined ? await cluster.findEmptiestSharedPool(limits.pools) : cluster.pool(request.pool);

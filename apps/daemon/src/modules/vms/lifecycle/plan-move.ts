@@ -15,6 +15,7 @@ import { addUsage, findProjectViolations, getVmDemand, getVmUsage } from '@quora
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
 import { resolveNetworkName } from '@quorate/core/resources/references';
+import { advice, step, withSteps } from '@quorate/core/steps/advice';
 import { requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore';
 import { getOwnedVolumes, getSlot, includesVolume, type VmNic, type VmSpec } from '@quorate/core/vms/vm';
 import { getAllDisks } from '@quorate/core/vms/vm-disks';
@@ -131,7 +132,10 @@ export const planMove = async (deps: VmsDeps, { vm, input }: Pick<Move, 'vm' | '
     resourceVersion: vm.metadata.resourceVersion,
     quotas: [...quotas],
     ...effects,
-    blockers: errors.map(({ code, message, hint }) => ({ id: code, ...failed(message, hint) })),
+    blockers: errors.map(({ code, message, hint, steps }) => ({
+      id: code,
+      ...failed(withSteps(message, steps), withSteps(hint, steps)),
+    })),
   };
   return { record, guard: { compares: [...compares, target.unchanged], then }, errors, preview };
 };
@@ -151,13 +155,13 @@ const requireValidRequest = ({ name, project, nics }: VmSpec, input: PlanVmMoveI
   if (input.toProject === project)
     throw new AppError('INVALID_INPUT', {
       message: `VM ${name} is already in project ${project}`,
-      hint: 'Choose another project, or change only the name with "quorate vm rename".',
+      hint: advice`Choose another project, or change only the name with ${step('rename-vm')}.`,
     });
   const unknown = input.nics?.find(({ slot }) => !nics.map(getSlot).includes(slot));
   if (unknown !== undefined)
     throw new AppError('NOT_FOUND', {
       message: `VM ${name} has no NIC in slot ${unknown.slot}`,
-      hint: `Run "quorate vm nic list ${name}" to list the NICs.`,
+      hint: advice`Run ${step('list-vm-nics', name)} to list the NICs.`,
     });
 };
 
@@ -179,14 +183,14 @@ const requireMovable = async (deps: VmsDeps, record: VmRecord, signal: AbortSign
   if (record.desired === 'running')
     throw new AppError('VM_STATE', {
       message: `VM ${name} is not running now, but Quorate may start it again`,
-      hint: `Stop the VM with "quorate vm stop ${name}".`,
+      hint: advice`Stop the VM with ${step('stop-vm', name)}.`,
     });
 };
 
 const privateImageError = ({ name, project }: VmSpec, slot: number, image: string): AppError =>
   new AppError('IN_USE', {
     message: `disk ${slot} of VM ${name} depends on image ${image}, which is private to project ${project}`,
-    hint: `${project === DEFAULT_PROJECT ? `Run "quorate image set ${image} --public", or back` : 'Back'} up the VM and restore that backup in place, which gives the attached disks their own data.`,
+    hint: advice`${project === DEFAULT_PROJECT ? advice`Run ${step('edit-image', image, '--public')}, or back` : 'Back'} up the VM and restore that backup in place, which gives the attached disks their own data.`,
   });
 
 const unfinishedImageError = ({ name }: VmSpec, image: string): AppError =>

@@ -12,6 +12,7 @@ import { toClonedNicRequest } from '@quorate/core/networks/nic-options';
 import { getRequiredCapabilities } from '@quorate/core/placement/capabilities';
 import { getOmittedDeviceWarnings, requireUsableDevices } from '@quorate/core/placement/device-assignment';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { advice, step } from '@quorate/core/steps/advice';
 import { planInstantRestore, requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore';
 import { listFirmwareKinds, nameFirmwareVolumes } from '@quorate/core/vms/firmware';
 import type { TaskKindName } from '@quorate/core/vms/task-kinds';
@@ -73,8 +74,8 @@ export const requireNameFree = (found: StoredVm | null): void => {
   const { spec, task } = found.value;
   const error = alreadyExistsError(vmKind, spec.name);
   if (task?.isDone !== false) throw error;
-  const hint = `${error.hint} If you are repeating a request, run "quorate job wait ${task.jobId}" instead.`;
-  throw new AppError(error.code, { message: error.message, hint, data: error.data });
+  const hint = advice`${error.hint} If you are repeating a request, run ${step('wait-for-job', task.jobId)} instead.`;
+  throw new AppError(error.code, { message: error.message, hint, steps: error.steps, data: error.data });
 };
 
 export const newStoredVm = (spec: VmSpec, node: string, isStarted: boolean): StoredVm => ({

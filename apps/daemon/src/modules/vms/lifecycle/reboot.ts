@@ -5,6 +5,7 @@
 
 import { AppError } from '@quorate/core/errors/app-error';
 import { findBridgeProblem } from '@quorate/core/networks/nic-options';
+import { advice, step } from '@quorate/core/steps/advice';
 import { hasProcess } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import * as z from 'zod';
@@ -28,7 +29,7 @@ export const requireRebootable = async (
   if (hasProcess(vms.find(({ id }) => id === spec.id)?.state ?? 'stopped')) return;
   throw new AppError('VM_STATE', {
     message: `VM ${spec.name} cannot be rebooted because it is not running`,
-    hint: `Start the VM with "quorate vm start ${spec.name}".`,
+    hint: advice`Start the VM with ${step('start-vm', spec.name)}.`,
   });
 };
 

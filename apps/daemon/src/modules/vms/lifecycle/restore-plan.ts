@@ -16,6 +16,7 @@ import { validateTrunks } from '@quorate/core/networks/nic-options';
 import type { ProjectSpec } from '@quorate/core/projects/project';
 import { isAllowed } from '@quorate/core/projects/project-limits';
 import { getLocalName } from '@quorate/core/resources/names';
+import { advice, step } from '@quorate/core/steps/advice';
 import { VmImportStateSchema } from '@quorate/core/vms/import-confirmation';
 import { isTransientError } from '@quorate/core/vms/transient-error';
 import { getSlot, MAX_NICS, type PoolLocation, type VmNic } from '@quorate/core/vms/vm';
@@ -202,7 +203,7 @@ export const planRestoredVm = async (deps: VmsDeps, restore: Restore, signal: Ab
   if (input.start && imported?.isSourceOff === false)
     throw new AppError('IMPORT_NOT_CONFIRMED', {
       message: `VM ${input.as} was imported, and was backed up before its source was confirmed to be off`,
-      hint: `Restore the backup without --start. Then shut down the source VM, and run "quorate vm import --confirm ${input.as}".`,
+      hint: advice`Restore the backup without --start. Then shut down the source VM, and run ${step('confirm-vm-import', input.as)}.`,
     });
   const ha = input.ha ?? (keepsIdentity && devices.ha);
   const diskPools = devices.disks.map((_, index) => choosePool(restore, index, ha));

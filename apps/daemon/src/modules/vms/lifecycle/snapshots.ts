@@ -4,6 +4,7 @@ import type { Consequence } from '@quorate/core/api/consequences';
 import type { CreateVmSnapshotInput, VmSnapshotInput } from '@quorate/core/api/vms';
 import { vmStops } from '@quorate/core/consequences/vm-consequences';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { requireSameSize } from '@quorate/core/vms/guest-memory';
 import { nameDevices } from '@quorate/core/vms/passthrough';
 import { ComputeNameSchema, hasProcess, nameMemoryVolume, type VmSnapshot, type VmSpec } from '@quorate/core/vms/vm';
@@ -45,7 +46,7 @@ export const createSnapshotOperations = (deps: VmsDeps) => {
       if (spec.snapshots.length >= MAX_SNAPSHOTS)
         throw new AppError('QUOTA_EXCEEDED', {
           message: `a VM can have at most ${MAX_SNAPSHOTS} snapshots`,
-          hint: 'Delete a snapshot with "quorate vm snapshot delete".',
+          hint: advice`Delete a snapshot with ${step('delete-vm-snapshot')}.`,
         });
       if (memory && !mayBeRunning(record, deps.store.cache))
         throw new AppError('VM_STATE', {
@@ -131,7 +132,7 @@ const requireSnapshot = ({ name, snapshots }: VmSpec, snapshotName: string) => {
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
     message: `VM ${name} has no snapshot named ${snapshotName}`,
-    hint: `Run "quorate vm snapshot list ${name}" to list the VM's snapshots.`,
+    hint: advice`Run ${step('list-vm-snapshots', name)} to list the VM's snapshots.`,
   });
 };
 

@@ -1,4 +1,5 @@
 /** The operations with which an administrator lists, adopts and discards unmanaged VMs. */
+
 import { randomBytes } from 'node:crypto';
 import { nodeKind } from '@quorate/core/api/nodes';
 import type { AdoptVmInput, DiscardVmInput, UnmanagedVm } from '@quorate/core/api/unmanaged-vms';
@@ -8,6 +9,7 @@ import { toVmSubject } from '@quorate/core/events/event';
 import { ipv4ToNumber, listPortableAddresses } from '@quorate/core/networks/network';
 import { toClonedNicRequest } from '@quorate/core/networks/nic-options';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
+import { advice, step } from '@quorate/core/steps/advice';
 import { getOwnedVolumes, getSlot, includesVolume, type VmNic, type VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
@@ -101,7 +103,7 @@ const requireUnmanaged = ({ store }: VmsDeps, { node, id }: VmOnNode, copy: Node
   if (copy === undefined)
     throw new AppError('NOT_FOUND', {
       message: `host ${node} has no VM with the ID ${id}`,
-      hint: 'Run "quorate vm list --unmanaged" to list the unmanaged VMs.',
+      hint: advice`Run ${step('list-vms', null, '--unmanaged')} to list the unmanaged VMs.`,
     });
   const [managed] = store.cache.find('id', id).filter(({ value }) => getAllocatedNodes(value).includes(node));
   // The ID of an unreadable record is not known.
@@ -109,7 +111,7 @@ const requireUnmanaged = ({ store }: VmsDeps, { node, id }: VmOnNode, copy: Node
   if (name !== undefined)
     throw new AppError('CONFLICT', {
       message: `VM ${id} on host ${node} is already managed as ${name}`,
-      hint: `Run "quorate vm show ${name}".`,
+      hint: advice`Run ${step('show-vm', name)}.`,
     });
   requireNotMigrating(copy);
   return copy;
@@ -215,7 +217,7 @@ const planUnsignedRestore = async ({ backups }: VmsDeps, { input, copy }: Adopti
   if (template?.project === input.toProject) return { ...restore, previous: undefined };
   throw new AppError('NOT_FOUND', {
     message: `the VM is still being restored from VM backup ${restore.backup}, which project ${input.toProject} does not have`,
-    hint: 'Adopt the VM into the project of that backup. If the backup is not listed, undelete it or run "quorate backup scan".',
+    hint: advice`Adopt the VM into the project of that backup. If the backup is not listed, undelete it or run ${step('scan-backups')}.`,
   });
 };
 
@@ -226,7 +228,7 @@ const requireOwnVolumes = (spec: VmSpec, { inventory, pools }: PlacementState): 
     if (!pools.some(({ place }) => place.name === name && place.type === type && place.path === path))
       throw new AppError('NOT_FOUND', {
         message: `the VM uses a storage pool ${name}${path === null ? '' : ` at ${path}`}, which this cluster does not have`,
-        hint: 'Create a storage pool with that name and location with "quorate storage create".',
+        hint: advice`Create a storage pool with that name and location with ${step('create-pool')}.`,
       });
     const owner = inventory.vms.find(
       ({ value }) => value.spec.id !== spec.id && includesVolume(getOwnedVolumes(value.spec), volume),

@@ -2,7 +2,9 @@
  * Delays requests to create a VM on a newly started replica, which serves requests before its own node has probed QEMU
  * and registered.
  */
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import type { Clock } from '@quorate/kit/clock';
 import type { VmsDeps } from '../state/deps';
 
@@ -26,7 +28,7 @@ export const waitForFirstNode = async (
     if (clock.monotonic() > deadline)
       throw new AppError('STARTING', {
         message: 'this host is configured to run VMs, but its agent has not registered yet',
-        hint: 'Retry when "quorate node list" shows the host. If it does not appear, check the log of this host.',
+        hint: advice`Retry when ${step('list-nodes')} shows the host. If it does not appear, check the log of this host.`,
       });
     await clock.sleep(POLL_MS, signal);
   }

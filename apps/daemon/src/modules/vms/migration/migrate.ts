@@ -6,6 +6,7 @@
 
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
+import { advice, step } from '@quorate/core/steps/advice';
 import { formatElapsed } from '@quorate/core/text/format';
 import { DowntimeSchema } from '@quorate/core/vms/downtime';
 import { migrationCalls } from '@quorate/core/vms/migration-calls';
@@ -198,7 +199,7 @@ const findTargetOutage = async (
   if (lost === undefined) return undefined;
   return new AppError('POOL_UNUSABLE', {
     message: `cannot migrate VM ${record.spec.name}: storage pool ${lost} is not responding on host ${to}`,
-    hint: `Migrate the VM again when "quorate storage show ${lost}" reports no problem.`,
+    hint: advice`Migrate the VM again when ${step('show-pool', lost)} reports no problem.`,
   });
 };
 

@@ -2,6 +2,7 @@
 
 import { AppError } from '@quorate/core/errors/app-error';
 import type { MigrationPlan } from '@quorate/core/placement/migration-plan';
+import { advice, step, type Wording } from '@quorate/core/steps/advice';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import { includesVolume, type VmSpec, type Volume } from '@quorate/core/vms/vm';
@@ -53,7 +54,7 @@ export const planConversions = (
   const storesFiles = ({ pool }: Volume): boolean => getPoolCapabilities(pool).storesFiles;
   const chooseNode = (from: Volume, to: Volume): string => {
     const { name } = (storesFiles(from) ? to : from).pool;
-    const rejection = (reason: string, hint: string) =>
+    const rejection = (reason: string, hint: Wording) =>
       new AppError('VM_STATE', {
         message: `VM ${spec.name} cannot be migrated from storage pool ${from.pool.name} to ${to.pool.name}: ${reason}`,
         hint,
@@ -62,13 +63,13 @@ export const planConversions = (
     if (spec.snapshots.length > 0)
       throw rejection(
         `snapshots cannot be copied into or out of storage pool ${name}`,
-        'Delete the snapshots with "quorate vm snapshot delete".',
+        advice`Delete the snapshots with ${step('delete-vm-snapshot')}.`,
       );
     if (route.from === route.to || isSharedWith(to, route.from)) return route.from;
     if (isSharedWith(from, route.to)) return route.to;
     throw rejection(
       `neither host ${route.from} nor host ${route.to} can access both pools`,
-      `Add both hosts to storage pool ${name} with "quorate storage set".`,
+      advice`Add both hosts to storage pool ${name} with ${step('edit-pool')}.`,
     );
   };
   const converted = copies.filter(({ from, to }) => !storesFiles(from) || !storesFiles(to));

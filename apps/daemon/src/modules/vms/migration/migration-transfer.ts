@@ -13,6 +13,7 @@ import {
   planMigration,
   type SourceProcess,
 } from '@quorate/core/placement/migration-plan';
+import { advice, step, type Wording } from '@quorate/core/steps/advice';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { type Downtime, downtimeError, isMethodAccepted } from '@quorate/core/vms/downtime';
 import { FIRMWARE_VARS_SLOT } from '@quorate/core/vms/firmware';
@@ -254,21 +255,24 @@ const planSavedMemory = (
   { status, hosts }: SourceProcess,
   attempt: string,
 ): Volume => {
-  const reject = (reason: string, hint: string): never => {
+  const reject = (reason: string, hint: Wording): never => {
     throw new AppError('VM_STATE', {
       message: `VM ${spec.name} is paused (${status.detail}) and cannot be migrated: ${reason}`,
       hint,
     });
   };
-  const resume = `free up space or repair the pool, and run "quorate vm resume ${spec.name}"`;
+  const resume = advice`free up space or repair the pool, and run ${step('resume-vm', spec.name)}`;
   const pool = copies.find(({ disk }) => disk !== null)?.to.pool;
   if (pool === undefined)
-    return reject('its disks would stay in the same shared pool', `Choose another pool with --pool, or ${resume}.`);
+    return reject(
+      'its disks would stay in the same shared pool',
+      advice`Choose another pool with --pool, or ${resume}.`,
+    );
   const blocker = findMemoryMigrationBlocker({ ...status, spec, hosts });
   const remedy = status.isRestartNeeded
-    ? 'Revert the pending changes with "quorate vm set"'
+    ? advice`Revert the pending changes with ${step('edit-vm')}`
     : "Specify the VM's current host with --node and another pool with --pool";
-  if (blocker !== null) return reject(blocker, `${remedy}, or ${resume}.`);
+  if (blocker !== null) return reject(blocker, advice`${remedy}, or ${resume}.`);
   return { pool, name: `${getVolumePrefix(spec)}-memory-${attempt}.raw`, format: 'raw' };
 };
 

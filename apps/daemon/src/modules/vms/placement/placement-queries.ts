@@ -19,6 +19,7 @@ import {
 } from '@quorate/core/placement/placement';
 import type { NodeFailure, RebalancePlan, VmFailureOutcome } from '@quorate/core/placement/placement-reports';
 import { planRebalance, type Relief } from '@quorate/core/placement/rebalance';
+import { advice, step } from '@quorate/core/steps/advice';
 import { predictPartition } from '@quorate/core/storage/stop';
 import { sortInTurns } from '@quorate/core/vms/start-order';
 import type { VmsDeps } from '../state/deps';
@@ -57,7 +58,7 @@ export const createPlacementQueries = (deps: VmsDeps) => ({
     if (unknownNode !== undefined)
       throw new AppError('NOT_FOUND', {
         message: `host ${unknownNode} does not exist`,
-        hint: 'Run "quorate node list" to list the hosts.',
+        hint: advice`Run ${step('list-nodes')} to list the hosts.`,
       });
     const nodes = state.nodes
       .filter(({ name, isReplica }) => input.nodes.includes(name) || (isReplica && input.replicas.includes(name)))

@@ -23,6 +23,7 @@ import {
 } from '@quorate/core/placement/placement';
 import { isAllowed } from '@quorate/core/projects/project-limits';
 import type { Labels } from '@quorate/core/resources/metadata';
+import { advice, step } from '@quorate/core/steps/advice';
 import {
   compileRules,
   mergePlacementRules,
@@ -219,7 +220,7 @@ const createDevicePlanner =
     if ('devices' in result) return result.devices;
     throw new AppError('NODE_UNSCHEDULABLE', {
       message: `VM ${vm.name} cannot get its devices: ${result.problem}`,
-      hint: 'Run "quorate host device list". Remove the device from another VM, or migrate this VM to a host with a free one first.',
+      hint: advice`Run ${step('list-devices')}. Remove the device from another VM, or migrate this VM to a host with a free one first.`,
     });
   };
 
@@ -275,7 +276,7 @@ const requirePool = (pools: readonly KnownPool[], name: string): KnownPool => {
   if (found !== undefined) return found;
   throw new AppError('NOT_FOUND', {
     message: `storage pool ${name} does not exist`,
-    hint: 'Run "quorate storage list" to list the storage pools.',
+    hint: advice`Run ${step('list-pools')} to list the storage pools.`,
   });
 };
 

@@ -2,12 +2,14 @@
  * Restores a backup into the stopped VM that the backup was created from. The job writes new volumes, and one
  * transaction switches the VM to those volumes. See "Restore in place" in DESIGN.md.
  */
+
 import type { RestoreInPlaceInput, RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
 import type { VmChange, VmTask } from '@quorate/core/api/vms';
 import { getExcludedDiskWarnings } from '@quorate/core/descriptions/disk-change';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
 import { isAllowed } from '@quorate/core/projects/project-limits';
+import { advice, step } from '@quorate/core/steps/advice';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { listReleasedVolumes, planInstantRestore } from '@quorate/core/vm-backups/instant-restore';
 import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
@@ -187,7 +189,7 @@ const planTask = async (deps: VmsDeps, { record, template, input }: Request, sig
   if (operations.filter(({ value }) => 'volumes' in value.progress).length >= MAX_PENDING_CLEANUPS)
     throw new AppError('VM_BUSY', {
       message: `the volumes of earlier restores of VM ${record.spec.name} have not been deleted yet`,
-      hint: 'Check the storage pools with "quorate storage list", and retry in two minutes.',
+      hint: advice`Check the storage pools with ${step('list-pools')}, and retry in two minutes.`,
     });
   const { node } = stopped.record;
   const cluster = await readPlacementState(deps, signal);
@@ -316,6 +318,6 @@ const finishRestore = async (
   if (started.state === 'failed' || started.state === 'pending')
     throw new AppError('VM_STATE', {
       message: `${prefix}: ${started.message}`,
-      hint: `Check the VM with "quorate vm show ${name}".`,
+      hint: advice`Check the VM with ${step('show-vm', name)}.`,
     });
 };

@@ -1,7 +1,9 @@
 /** Returns a VM to the disks that an in-place restore keeps until its copy is complete. */
+
 import type { UndoRestoreInput } from '@quorate/core/api/vm-instant-restore';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toVmSubject } from '@quorate/core/events/event';
+import { advice, step } from '@quorate/core/steps/advice';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { getKeptVolumes, listReleasedVolumes } from '@quorate/core/vm-backups/instant-restore';
 import { requireUnprotected } from '@quorate/core/vms/deletion-protection';
@@ -29,7 +31,7 @@ const planUndo = async (
   if (restore?.previous === undefined)
     throw new AppError('VM_STATE', {
       message: `VM ${name} has no earlier disks, which are kept only while an in-place restore is copying data`,
-      hint: 'Restore another backup with "quorate restore ID --in-place".',
+      hint: advice`Restore another backup with ${step('restore-vm', null, 'ID --in-place')}.`,
     });
   requireUnprotected(record.spec, 'replace the disks of');
   const stopped = await planStoppedRecord(deps, { record, to: 'undo its restore' }, signal);

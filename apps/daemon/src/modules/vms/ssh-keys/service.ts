@@ -1,8 +1,10 @@
 /** Manages the SSH public keys that users save for their new VMs. Each caller can access only their own keys. */
+
 import { createHash } from 'node:crypto';
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { CreateSshKeyInput, SshKey } from '@quorate/core/api/cloud-init';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { parseAuthorizedKey, splitKeyLines } from '@quorate/core/vms/authorized-keys';
 import type { ServiceContext } from '../../../platform/context';
 import type { Actor } from '../../../platform/rpc/actor';
@@ -76,7 +78,7 @@ export const createSshKeysService = ({ etcd, clock }: Pick<ServiceContext, 'etcd
         if (key === undefined)
           throw new AppError('NOT_FOUND', {
             message: `you have no saved SSH key named ${name}`,
-            hint: 'Run "quorate account ssh-key list" to list your keys.',
+            hint: advice`Run ${step('list-ssh-keys')} to list your keys.`,
           });
         context.audit.change({ before: { name, fingerprint: key.fingerprint } });
         return keys.filter((other) => other !== key);
@@ -103,7 +105,7 @@ export const toSshKey = ({ name, publicKey: text }: CreateSshKeyInput, createdAt
 const withKey = (keys: SshKey[], key: StoredSshKey): StoredSshKey[] => {
   const existing = keys.find(({ name, fingerprint }) => name === key.name || fingerprint === key.fingerprint);
   if (existing?.name === key.name && existing.publicKey === key.publicKey) return keys;
-  const hint = 'Delete a key with "quorate account ssh-key delete NAME".';
+  const hint = advice`Delete a key with ${step('delete-ssh-key', null, 'NAME')}.`;
   if (existing !== undefined) {
     const problem = existing.name === key.name ? 'another SSH key' : 'this SSH key';
     throw new AppError('CONFLICT', { message: `you have already saved ${problem} as ${existing.name}`, hint });

@@ -2,8 +2,10 @@
  * The VMs' part of the hold after a restore. It waits until every host has reported or is confirmed as off, and then
  * brings all VM records up to date in one pass. See "After a restore" in DESIGN.md.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
+import { step } from '@quorate/core/steps/advice';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
@@ -193,7 +195,7 @@ const finishPass = async (deps: VmsDeps, pass: Pass, nodes: readonly string[]): 
       toChange(
         vm,
         'adopted',
-        `The VM on host ${vm.node} stays unmanaged (${vm.reason}). Unless you run "quorate vm unmanaged adopt", its NICs are blocked after the hold.`,
+        `The VM on host ${vm.node} stays unmanaged (${vm.reason}). Unless you run ${step('adopt-vm')}, its NICs are blocked after the hold.`,
       ),
     );
   await listChanges(pass, unmanaged);

@@ -4,6 +4,7 @@
  */
 
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
 import { getPoolCapabilities } from '@quorate/core/storage/pool-types';
 import type { Volume } from '@quorate/core/vms/vm';
@@ -43,7 +44,7 @@ export const requireClosedDisks = async (
     if (use === 'open' && !acceptsOpenDisks)
       throw new AppError('IN_USE', {
         message: `no disk of VM ${spec.name} was deleted, because a process has ${subject} open`,
-        hint: 'The VM may be running on a host that is disconnected, or that "quorate node list" does not show. Reconnect that host, or stop the process there. If the host has failed, retry in two minutes.',
+        hint: advice`The VM may be running on a host that is disconnected, or that ${step('list-nodes')} does not show. Reconnect that host, or stop the process there. If the host has failed, retry in two minutes.`,
         // The storage keeps the lock of a dead client for a while: 30 s in Ceph, and by default 90 s in NFS 4.
         data: { isFinal: !spec.ha && usesFileLocks },
       });

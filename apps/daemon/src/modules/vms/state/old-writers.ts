@@ -2,8 +2,10 @@
  * Decides whether a host that does not report may still write to a VM's disks. Everything that opens those disks on
  * another host asks here first. See "Old writers" in ../ha/DESIGN.md.
  */
+
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step, type Wording } from '@quorate/core/steps/advice';
 import {
   type FencedPool,
   type Fencing,
@@ -24,7 +26,7 @@ type Writer = Pick<NodeRecord, 'name' | 'isAlive' | 'sinceMs' | 'mounts' | 'moun
 };
 type PlacedVm = Pick<VmRecord, 'node' | 'spec'>;
 /** Why a VM's disks must not be opened yet, as a clause, and what to do about it, as sentences. */
-export type OldWriter = { readonly cause: string; readonly hint: string };
+export type OldWriter = { readonly cause: string; readonly hint: Wording };
 
 const LOCK_CHECK_TIMEOUT_MS = 5_000;
 
@@ -85,7 +87,7 @@ export const findUnconfirmedWriter = (view: WriterView, vm: PlacedVm): OldWriter
   const host = `${isFormer ? 'the former host' : 'host'} ${vm.node}`;
   return {
     cause: `${host} may still write to its disks, which storage pool ${volume.pool.name} cannot prevent`,
-    hint: `${isFormer ? 'Power off that server' : 'Reconnect the host, or power it off'} and confirm that with "quorate host confirm-off ${vm.node}".`,
+    hint: advice`${isFormer ? 'Power off that server' : 'Reconnect the host, or power it off'} and confirm that with ${step('confirm-host-off', vm.node)}.`,
   };
 };
 
@@ -120,7 +122,7 @@ export const findOldWriter = async (
     return `no host can check whether its old guest on host ${vm.node} has closed volume ${volume.name}`;
   };
   const cause = (await Promise.all(view.listVolumes(vm, 'image-locks').map(checkLock))).find((found) => found !== null);
-  const hint = `Reconnect host ${vm.node}, or end the VM's QEMU process there. If the host is off, run "quorate host confirm-off ${vm.node}".`;
+  const hint = advice`Reconnect host ${vm.node}, or end the VM's QEMU process there. If the host is off, run ${step('confirm-host-off', vm.node)}.`;
   return cause === undefined ? null : { cause, hint };
 };
 

@@ -6,6 +6,7 @@
 import type { UpdateMetadata } from '@quorate/core/api/resources';
 import { type VmTask, vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, step } from '@quorate/core/steps/advice';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/vms/task-kinds';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
@@ -59,7 +60,7 @@ export const requireAvailable = async (
   if (input.expectedId !== undefined && input.expectedId !== record.spec.id)
     throw new AppError('NOT_FOUND', {
       message: `VM ${vm.name} was renamed, moved or deleted, and another VM has its name now`,
-      hint: 'Nothing was changed. Find the intended VM with "quorate vm list".',
+      hint: advice`Nothing was changed. Find the intended VM with ${step('list-vms')}.`,
     });
   requireUnchanged(vmKind, vm, input.metadata ?? { resourceVersion: input.resourceVersion });
   requireSameIdentity(vm, input.metadata);
@@ -100,7 +101,7 @@ export const requireNotLost = ({ lost, spec }: VmRecord): void => {
   if (lost === undefined) return;
   throw new AppError('VM_STATE', {
     message: `VM ${spec.name} was lost with its host and has not been restored yet`,
-    hint: 'Run "quorate cluster site restore".',
+    hint: advice`Run ${step('restore-site')}.`,
   });
 };
 

@@ -13,6 +13,7 @@ import { getOverlayNames } from '@quorate/core/networks/overlay';
 import { findRuleViolations } from '@quorate/core/placement/placement';
 import { compileSelector } from '@quorate/core/resources/label-selector';
 import { DEFAULT_PROJECT, withCondition } from '@quorate/core/resources/metadata';
+import { advice, step } from '@quorate/core/steps/advice';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import { getSlot, hasProcess, type VmState, type VmStatus } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
@@ -80,7 +81,7 @@ export const requireStopped = async (
   if (hasProcess(state) || requested !== undefined)
     throw new AppError('VM_STATE', {
       message: `VM ${name} must be stopped before you can ${to} (current state: ${state}${request})`,
-      hint: `Stop the VM with "quorate vm stop ${name}".`,
+      hint: advice`Stop the VM with ${step('stop-vm', name)}.`,
     });
 };
 

@@ -199,8 +199,8 @@ export const isRejection = ({ run }: CommittingTask, error: unknown): boolean =>
 
 /** Returns the error with a message that starts with the state in which the failure leaves the VM. */
 export const withOutcome = (outcome: string, error: unknown): AppError => {
-  const { code, message, hint, data, cause } = toAppError(error);
-  return new AppError(code, { message: `${outcome}: ${message}`, hint, data, cause });
+  const { code, message, hint, steps, data, cause } = toAppError(error);
+  return new AppError(code, { message: `${outcome}: ${message}`, hint, steps, data, cause });
 };
 
 type Rejection = {

@@ -4,6 +4,7 @@
  * transaction as the VM record that names it. Its handler does nothing unless the record still names the job, and the
  * node uses fencing tokens to reject superseded attempts.
  */
+
 import type { Job } from '@quorate/core/api/jobs';
 import { type VmTask, VmTaskSchema, vmKind } from '@quorate/core/api/vms';
 import type { Warning } from '@quorate/core/api/warnings';
@@ -11,6 +12,7 @@ import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { isJobSettled } from '@quorate/core/jobs/phase';
 import type { NodeCall } from '@quorate/core/nodes/link';
 import { getVmUsage } from '@quorate/core/projects/project-limits';
+import { advice, step } from '@quorate/core/steps/advice';
 import { requireRestoreComplete } from '@quorate/core/vm-backups/instant-restore';
 import { hasTaskTrait, type TaskKindName } from '@quorate/core/vms/task-kinds';
 import type { VmSpec } from '@quorate/core/vms/vm';
@@ -90,7 +92,7 @@ export const requireNoActiveJob = async (
   if (!isJobActive(job)) return;
   throw new AppError('VM_BUSY', {
     message: `VM ${record.spec.name} is busy with job ${job.id} (${job.kind})`,
-    hint: `Wait for the job with "quorate job wait ${job.id}"${job.isCancelable ? ', or cancel the job' : ''}.`,
+    hint: advice`Wait for the job with ${step('wait-for-job', job.id)}${job.isCancelable ? ', or cancel the job' : ''}.`,
     data: { jobId: job.id },
   });
 };
@@ -106,7 +108,7 @@ export const requireIdle = async (
   const { name } = record.spec;
   throw new AppError('VM_BUSY', {
     message: `VM ${name} is busy, because host ${record.node} has not applied its latest start, stop or edit yet`,
-    hint: `Check the progress with "quorate vm show ${name}", and retry when the change has been applied.`,
+    hint: advice`Check the progress with ${step('show-vm', name)}, and retry when the change has been applied.`,
   });
 };
 

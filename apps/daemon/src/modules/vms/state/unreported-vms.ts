@@ -7,6 +7,7 @@ import type { Consequence } from '@quorate/core/api/consequences';
 import { vmMayBeRunning, vmMayRunOnUnknownHost } from '@quorate/core/consequences/vm-consequences';
 import { AppError } from '@quorate/core/errors/app-error';
 import { withCondition } from '@quorate/core/resources/metadata';
+import { advice, step } from '@quorate/core/steps/advice';
 import { isProcessState } from '@quorate/core/vms/vm';
 import type { StatusUpdate } from '../../../platform/resources/resource-status';
 import type { StoredVm, VmRecord, VmReport, VmResource } from '../../resources/definitions/vm';
@@ -65,7 +66,7 @@ export const requireAbsentIfUnreported = async (deps: VmsDeps, name: string, sig
   await storeStatus(deps, { name }, signal);
   throw new AppError('VM_STATE', {
     message: `VM ${name} was not deleted, because it was listed as ${listedState} but exists on host ${node} (current state: ${state})`,
-    hint: `Check the VM with "quorate vm show ${name}". To destroy the VM and its disks, delete the VM again.`,
+    hint: advice`Check the VM with ${step('show-vm', name)}. To destroy the VM and its disks, delete the VM again.`,
   });
 };
 

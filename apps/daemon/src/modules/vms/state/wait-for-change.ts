@@ -1,7 +1,9 @@
 /** Serves `vms.wait`, a long poll for the result of a start, a stop or an edit. */
+
 import type { Job } from '@quorate/core/api/jobs';
 import type { VmChangeProgress, WaitForVmInput } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
+import { advice, joinAdvice, step, stepsOf, type Wording } from '@quorate/core/steps/advice';
 import { toChangeError } from '@quorate/core/vms/change-result';
 import { createAlarm } from '@quorate/kit/alarm';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
@@ -75,8 +77,9 @@ const readProgress = async (
   if (change === undefined) return task === null ? APPLIED : SUPERSEDED;
   if (change.state === 'applied') return APPLIED;
   if (change.error !== null) {
-    const hint = [change.error.hint, describeRetry(record)].filter(Boolean).join(' ');
-    return { state: 'failed', message: change.error.message, error: { ...change.error, hint } };
+    const hint = joinAdvice([change.error.hint, describeRetry(record)]);
+    const error = { ...change.error, hint: String(hint), ...stepsOf(change.error, hint) };
+    return { state: 'failed', message: error.message, error };
   }
   if (getOpenChange(record) === null) return SUPERSEDED;
   const { message } = describeChange(record, change, getSilence(deps, node) === null);
@@ -84,11 +87,11 @@ const readProgress = async (
 };
 
 /** Tells the user that a failed change is still open and how to withdraw it. Returns null for a final failure. */
-const describeRetry = (record: VmRecord): string | null => {
+const describeRetry = (record: VmRecord): Wording | null => {
   const open = getOpenChange(record);
   if (open === null) return null;
   return open.power?.state === 'running'
-    ? `Quorate keeps trying to start the VM. To cancel the start, run "quorate vm stop ${record.spec.name}".`
+    ? advice`Quorate keeps trying to start the VM. To cancel the start, run ${step('stop-vm', record.spec.name)}.`
     : 'The change is stored, and Quorate keeps trying to apply it. Undo the change before you restart the VM.';
 };
 

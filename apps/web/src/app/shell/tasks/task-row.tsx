@@ -41,7 +41,7 @@ export const TaskRow = ({ task, onNavigate, onDismiss }: TaskRowProps) => {
       {!hasFailed && percent !== null && <ProgressBar label={label} percent={percent} />}
       {detail !== '' && (
         <p className="text-xs text-soft">
-          <TextWithTimes text={capitalizeSentence(detail)} />
+          <TextWithTimes text={capitalizeSentence(detail)} steps={task.failure?.steps ?? task.detailSteps} />
         </p>
       )}
       {steps.length + notes.length > 0 && (

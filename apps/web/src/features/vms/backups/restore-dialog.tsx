@@ -4,6 +4,7 @@ import { RestoreVmBackupInputSchema, type VmBackup } from '@quorate/core/api/vm-
 import type { RestoreInPlacePlan } from '@quorate/core/api/vm-restore-in-place';
 import { describeDiskChange, describeOmissions } from '@quorate/core/descriptions/disk-change';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
+import { listSteps } from '@quorate/core/steps/advice';
 import { skipToken, useQuery } from '@tanstack/react-query';
 import { ArchiveRestore, FolderSearch } from 'lucide-react';
 import { type ComponentProps, useId, useState } from 'react';
@@ -17,6 +18,7 @@ import { Form } from '../../../components/form/form';
 import { toOptional } from '../../../components/form/form-rules';
 import { NameField, TakenNameContext, useTakenName } from '../../../components/form/name-field';
 import { useApiForm } from '../../../components/form/use-api-form';
+import { TextWithTimes } from '../../../components/text-with-times';
 import { TimeText } from '../../../components/time-text';
 import { useApi, useTRPC } from '../../../lib/api-context';
 import { toApiFailure } from '../../../lib/api-failure';
@@ -264,7 +266,9 @@ const PlanDetails = ({ plan: { vm, isStopped, disks, warnings = [] } }: { readon
     <>
       <ul aria-label="Changes" className="list-disc pl-5">
         {[...disks.map(describeDiskChange), ...warnings.map(({ message }) => message)].map((text) => (
-          <li key={text}>{text}</li>
+          <li key={text}>
+            <TextWithTimes text={text} steps={listSteps(...warnings)} />
+          </li>
         ))}
       </ul>
       {!isStopped && <Notice tone="warning" title={`VM ${vm} is running`} actions={stopButton} />}
