@@ -91,10 +91,7 @@ export type Latch<T> = {
 
 export const createLatch = <T>(): Latch<T> => {
   let settled: { readonly value: T } | null = null;
-  let resolvePromise: (value: T) => void = () => undefined;
-  const valuePromise = new Promise<T>((resolve) => {
-    resolvePromise = resolve;
-  });
+  const { promise: valuePromise, resolve: resolvePromise } = Promise.withResolvers<T>();
   return Object.freeze({
     resolve: (value: T) => {
       settled ??= { value };

@@ -16,10 +16,7 @@ import {
 import type { ClusterCa, KeyAndCert, LeafSubject } from './types';
 
 const ONE_YEAR_MS = 365 * 24 * 3_600_000;
-/**
- * etcd checks a peer's certificate against the source address of the connection. Between members on one host, that
- * address is loopback, whichever address they listen on.
- */
+/** A peer's certificate is also valid for connections to it over loopback. */
 const LOOPBACK_HOSTS = ['127.0.0.1', '::1', 'localhost'];
 
 /** The subject and lifetime of a new leaf. `nowMs` defaults to the current time, and `validForMs` to one year. */

@@ -1,5 +1,7 @@
 /** Verifies the stored data of a snapshot, except for what it shares with a snapshot that was verified before. */
+
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import pMap from 'p-map';
 import { listIds } from './backend';
 import type { BlobLocation } from './blob-index';
 import { type BlobReader, decodeChunk, openBlobReader } from './blob-reader';
@@ -120,14 +122,11 @@ const readCopies = async (reading: Reading, batch: readonly Blob[]): Promise<Blo
     for (const blob of pending) {
       const copy = blobs.locate(blob.id, blob.type).find(({ pack }) => isIntact.get(pack) !== false);
       if (copy === undefined) lost.push(blob);
-      else if (packs.has(copy.pack)) packs.get(copy.pack)?.push(copy);
-      else packs.set(copy.pack, [copy]);
+      else packs.getOrInsert(copy.pack, []).push(copy);
     }
-    const queue = packs.entries();
-    const readPacks = async (): Promise<void> => {
-      for (const [pack, locations] of queue) isIntact.set(pack, await isPackIntact(reading, pack, locations));
-    };
-    await Promise.all(Array.from({ length: CONCURRENCY }, readPacks));
+    await pMap(packs, async ([pack, locations]) => isIntact.set(pack, await isPackIntact(reading, pack, locations)), {
+      concurrency: CONCURRENCY,
+    });
     pending = [...packs].flatMap(([pack, locations]) => (isIntact.get(pack) ? [] : locations));
   }
   return lost;

@@ -1,4 +1,5 @@
 /** `quorate vm show --placement`, `quorate cluster rebalance`, and the placement options of `vm create` and `vm set`. */
+
 import {
   ExplainVmOutputSchema,
   PlanRebalanceInputSchema,
@@ -10,6 +11,7 @@ import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { toDowntime } from '@quorate/core/vms/downtime';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
+import pMap from 'p-map';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 import { formatExplanation, formatRebalancePlan } from '../view/placement';
@@ -123,7 +125,6 @@ const rebalance = async (session: Session, options: RebalanceOptions): Promise<v
 /** Runs the migrations, `parallel` at a time, and returns a message for each one that failed. */
 const runMigrations = async (session: Session, migrations: readonly Migration[], parallel: number) => {
   const client = await session.connect();
-  const pending = [...migrations];
   const failures: string[] = [];
   let finished = 0;
   const report = (line: string): void => {
@@ -144,13 +145,11 @@ const runMigrations = async (session: Session, migrations: readonly Migration[],
       return `Failed to migrate VM ${name}: ${message}`;
     }
   };
-  const work = async (): Promise<void> => {
-    for (let next = pending.shift(); next !== undefined; next = pending.shift()) {
-      const outcome = await migrate(next);
-      finished += 1;
-      report(`[${finished}/${migrations.length}] ${outcome}`);
-    }
+  const migrateAndReport = async (migration: Migration): Promise<void> => {
+    const outcome = await migrate(migration);
+    finished += 1;
+    report(`[${finished}/${migrations.length}] ${outcome}`);
   };
-  await Promise.all(Array.from({ length: parallel }, work));
+  await pMap(migrations, migrateAndReport, { concurrency: parallel });
   return failures;
 };

@@ -6,6 +6,7 @@ import { ListVmsOutputSchema, vmKind } from '@quorate/core/api/vms';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { Argument, type Command } from 'commander';
+import pMap from 'p-map';
 import { formatErrorJson, formatErrorText } from '../print-error';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
@@ -147,11 +148,7 @@ const runAll = async (session: Session, names: readonly string[], { concurrency,
   await runWithOneQuestion(names, {
     ask: session.askConsent,
     run: async (batch, getAskConsent) => {
-      const queue = batch.values();
-      const work = async (): Promise<void> => {
-        for (const name of queue) await runOne(name, getAskConsent(name));
-      };
-      await Promise.all(Array.from({ length: concurrency }, work));
+      await pMap(batch, (name) => runOne(name, getAskConsent(name)), { concurrency });
     },
   });
   for (const [name, error] of failures) if (awaitsConsent(error)) printError(name, error);

@@ -1,3 +1,4 @@
+import pMap from 'p-map';
 import { type ApiFailure, toApiFailure } from '../../lib/api-failure';
 
 /** The default maximum number of concurrent calls. */
@@ -21,12 +22,8 @@ export const runBulk = async <Item>(
     readonly concurrency?: number | undefined;
   },
 ): Promise<void> => {
-  const waiting = items.values();
-  const runWorker = async (): Promise<void> => {
-    for (const item of waiting) {
-      if (signal.aborted) return;
-      onEach(item, await run(item).then(() => null, toApiFailure));
-    }
+  const runItem = async (item: Item): Promise<void> => {
+    if (!signal.aborted) onEach(item, await run(item).then(() => null, toApiFailure));
   };
-  await Promise.all(Array.from({ length: concurrency }, runWorker));
+  await pMap(items, runItem, { concurrency });
 };

@@ -1,10 +1,12 @@
 /** Lists the hosts. The leader stores their reports, and every replica derives health checks from them. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Host, ListHostsOutput, ListHostUpdatesOutput } from '@quorate/core/api/hosts';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { PublishedFacts } from '@quorate/core/health/catalog';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
+import pMap from 'p-map';
 import type { ServiceContext } from '../../../platform/context';
 import { keysForKind } from '../../../platform/store/keys';
 import { createMirror } from '../../../platform/store/mirror';
@@ -165,10 +167,7 @@ const startObserving = (context: InventoryContext, { listHosts, observe, readRec
     for (const { name, isOnline } of hosts) if (!isOnline) dueAt.delete(name);
     const due = hosts.filter(({ name, isOnline }) => isOnline && (dueAt.get(name) ?? 0) <= clock.monotonic());
     if (due.length === 0) return;
-    const work = async (): Promise<void> => {
-      for (let host = due.pop(); host !== undefined; host = due.pop()) await observeHost(host.name, signal);
-    };
-    await Promise.all(Array.from({ length: CONCURRENT_OBSERVATIONS }, work));
+    await pMap(due, ({ name }) => observeHost(name, signal), { concurrency: CONCURRENT_OBSERVATIONS });
     const names = new Set(hosts.map(({ name }) => name));
     for (const name of (await readRecords(signal)).keys()) {
       if (names.has(name)) continue;

@@ -57,17 +57,12 @@ const countJobs = (groups: readonly { readonly count: number }[]): number =>
 
 /** `claiming` resolves to null if the claim was rejected, and rejects if its result is unknown. */
 const toImmediateClaim = ({ write, onCommitted }: ReturnType<typeof newClaim>) => {
-  let resolve: (claimed: LoadedClaim | null) => void;
-  let reject: (error: unknown) => void;
-  const claiming = new Promise<LoadedClaim | null>((onResolved, onRejected) => {
-    resolve = onResolved;
-    reject = onRejected;
-  });
+  const { promise: claiming, resolve, reject } = Promise.withResolvers<LoadedClaim | null>();
   const claim: ImmediateClaim = {
     write,
     onCommitted: (revision, values) => resolve(onCommitted(revision, values)),
     onRejected: () => resolve(null),
-    onUnknown: (error) => reject(error),
+    onUnknown: reject,
   };
   return { claim, claiming };
 };

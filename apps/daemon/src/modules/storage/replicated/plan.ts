@@ -1,4 +1,5 @@
 /** Collects what the hosts report about a selection of disks, and checks it. It changes nothing. */
+
 import type { PlanStorageInput, StoragePlan } from '@quorate/core/api/storage';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { Disk } from '@quorate/core/hosts/disks';
@@ -7,6 +8,7 @@ import { evaluatePreflight, type PreflightHost } from '@quorate/core/storage/pre
 import { describeRelease } from '@quorate/core/storage/release';
 import type { CandidateDisk } from '@quorate/core/storage/schemas';
 import { withTimeout } from '@quorate/kit/abort';
+import pMap from 'p-map';
 import { type ClusterHost, findHost } from '../../nodes/host-service/cluster-hosts';
 import { createVmsStore } from '../../resources/definitions/vm';
 import { findClusterAddresses, listReportedAddresses } from './addresses';
@@ -125,15 +127,13 @@ const listAllDisks = async (
   signal: AbortSignal,
 ): Promise<Map<string, HostDisks>> => {
   const found = new Map<string, HostDisks>();
-  const pending = nodes.filter(({ node }) => node?.isAlive).map(({ name }) => name);
-  const work = async (): Promise<void> => {
-    for (let host = pending.pop(); host !== undefined; host = pending.pop()) {
-      const disks = await listDisks(deps, { ...cluster, host }, withTimeout(signal, LIST_TIMEOUT_MS)).catch(() => null);
-      signal.throwIfAborted();
-      if (disks !== null) found.set(host, disks);
-    }
+  const listHost = async ({ name: host }: ClusterHost): Promise<void> => {
+    const disks = await listDisks(deps, { ...cluster, host }, withTimeout(signal, LIST_TIMEOUT_MS)).catch(() => null);
+    signal.throwIfAborted();
+    if (disks !== null) found.set(host, disks);
   };
-  await Promise.all(Array.from({ length: CONCURRENT_HOSTS }, work));
+  const alive = nodes.filter(({ node }) => node?.isAlive);
+  await pMap(alive, listHost, { concurrency: CONCURRENT_HOSTS });
   return found;
 };
 

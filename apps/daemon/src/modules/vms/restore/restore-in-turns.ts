@@ -1,6 +1,7 @@
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { groupByProject, type OrderedVm } from '@quorate/core/vms/start-order';
 import { createFairQueue } from '@quorate/kit/fair-queue';
+import pMap from 'p-map';
 
 const CONCURRENT_VMS = 4;
 
@@ -21,15 +22,13 @@ export const restoreInTurns = async <T>(vms: readonly T[], { getSpec, restore, s
     const own = projects.get(project) ?? [];
     // One signal for all projects would exceed the limit on listeners.
     const options = { signal: AbortSignal.any([signal]) };
+    const restoreInTurn = async (vm: T): Promise<void> => {
+      const release = await queue.acquire(project, options);
+      await restore(vm).finally(release);
+    };
     for (const order of [...new Set(own.map((vm) => getSpec(vm).startOrder))].sort((a, b) => a - b)) {
-      const pending = own.filter((vm) => getSpec(vm).startOrder === order).values();
-      const work = async (): Promise<void> => {
-        for (const vm of pending) {
-          const release = await queue.acquire(project, options);
-          await restore(vm).finally(release);
-        }
-      };
-      await Promise.all(Array.from({ length: CONCURRENT_VMS }, work));
+      const pending = own.filter((vm) => getSpec(vm).startOrder === order);
+      await pMap(pending, restoreInTurn, { concurrency: CONCURRENT_VMS });
     }
   };
   await restoreProject(DEFAULT_PROJECT);
