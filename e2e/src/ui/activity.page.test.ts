@@ -33,14 +33,6 @@ test.describe('activity', () => {
     await expectAccessible(page);
   });
 
-  test('shows a time in both zones in a tooltip, until Escape is pressed', async ({ page }) => {
-    await row(page, 'VM wiki was created').getByRole('button', { name: /UTC/ }).hover();
-    await expect(page.getByRole('tooltip')).toContainText('UTC');
-    await saveScreenshots(page, 'tooltip');
-    await page.keyboard.press('Escape');
-    await expect(page.getByRole('tooltip')).toBeHidden();
-  });
-
   test('filters by subject, text and log, and stores the filter in the URL', async ({ page }) => {
     await row(page, 'VM wiki was created').getByRole('button').click();
     await expect(page).toHaveURL(/subject=wiki/);

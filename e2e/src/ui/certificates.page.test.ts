@@ -38,6 +38,13 @@ test.describe('the Certificates page', () => {
     await expect(page.getByText('host-0 did not respond')).toBeVisible();
   });
 
+  test('shows help in a tooltip, until Escape is pressed', async ({ page }) => {
+    await page.getByLabel(/^About /).first().hover();
+    await expect(page.getByRole('tooltip')).toHaveText(/\w/);
+    await page.keyboard.press('Escape');
+    await expect(page.getByRole('tooltip')).toBeHidden();
+  });
+
   test('sets up ACME, shows a failed order, keeps the stored secret in an edit, and deletes it', async ({
     page,
     replica,

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { runBulk } from './run-bulk';
 
@@ -10,7 +11,7 @@ it('runs each item once with limited concurrency and continues after a failure',
   const run = async (item: number) => {
     active += 1;
     maxActive = Math.max(maxActive, active);
-    await Promise.resolve();
+    await setImmediate();
     active -= 1;
     if (item === 3) throw new Error('no');
   };
@@ -29,6 +30,6 @@ it('starts no more items after an abort and reports the items in progress', asyn
     results.push(item);
     stop.abort();
   };
-  await runBulk(items, { run: async () => undefined, onEach, signal: stop.signal });
+  await runBulk(items, { run: () => setImmediate(), onEach, signal: stop.signal });
   expect(results).toEqual([0, 1, 2, 3]);
 });
