@@ -2,8 +2,10 @@
  * Measures the space that a replica's etcd needs, and sizes the reserve file that keeps this space from guests. See
  * "The space that etcd needs" in pools/DESIGN.md. Access is synchronous, so that it never waits for the thread pool.
  */
+
 import { existsSync, readdirSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import type { AgentContext } from './context';
 
 export type EtcdDirectories = Pick<AgentContext, 'dir' | 'etcdDir'>;
@@ -30,7 +32,6 @@ export type EtcdSpace = {
   readonly keptBytes: number;
 };
 
-const MIB = 2 ** 20;
 /** etcd allocates 64 MiB for each file of its write-ahead log, and keeps the next file ready. */
 const WAL_BYTES = 128 * MIB;
 /** What guests may write between a measurement and their pause. */

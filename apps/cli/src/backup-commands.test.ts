@@ -167,7 +167,7 @@ describe('quorate cluster backup', () => {
     } as const;
     replica.services = { backups: fakeBackupService(snapshot({ encoding })) };
     expect((await quorate(['show', NAME])).out).toMatch(
-      /encoding +gzip, age with cluster key 0123456789abcdef; 4\.0 MiB when decoded/,
+      /encoding +gzip, age with cluster key 0123456789abcdef; 4 MiB when decoded/,
     );
     expect(await quorate(['show', 'quorate-20260102T030401Z.db'])).toMatchObject({
       status: 65,
@@ -183,7 +183,7 @@ describe('quorate cluster backup', () => {
       'latest off-host copy  none',
       'every 6h',
       '7 latest, 14 daily',
-      '5.0 GiB',
+      '5 GiB',
       'DISK_FULL: the disk of /backups is full',
     ])
       expect(out).toContain(part);

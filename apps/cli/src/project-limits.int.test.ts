@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import { CreateApiTokenOutputSchema } from '@quorate/core/api/access';
+import { MIB } from '@quorate/core/units';
 import { createApiHelpers } from '@quorate/daemon/main/testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from '@quorate/daemon/main/testing/local-replica';
 import { buildOva } from '@quorate/daemon/modules/vms/testing/build-ova';
@@ -18,7 +19,6 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
 const ADDRESS = '127.0.143.145';
-const MIB = 2 ** 20;
 const TINY = '--image tiny --memory 32M --disk 2M --no-start';
 let replica: LocalReplica;
 let backupId: string;

@@ -1,4 +1,5 @@
 /** In-place restores and VM backup policies from the command line, on one real replica that runs QEMU. */
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
@@ -17,6 +18,7 @@ import { killQemusUnder } from '@quorate/agent/testing/test-node';
 import type { VmBackupPolicy } from '@quorate/core/api/vm-backup-policies';
 import type { VmBackup } from '@quorate/core/api/vm-backups';
 import type { Vm } from '@quorate/core/api/vms';
+import { MIB } from '@quorate/core/units';
 import { createApiHelpers } from '@quorate/daemon/main/testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from '@quorate/daemon/main/testing/local-replica';
 import { installedQemu } from '@quorate/qemu/testing/installed';
@@ -24,7 +26,6 @@ import { installedRestic } from '@quorate/restic/testing/installed';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { runCommand } from './testing/run-command';
 
-const MIB = 2 ** 20;
 const POLL = { timeout: 30_000, interval: 100 };
 const EXTENDED = { tags: ['extended'] };
 

@@ -1,5 +1,6 @@
 /** Tests the imports of VMs and images with a replica that can be killed, and with a node in a process of its own. */
 // @module-tag extended
+
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { appendFileSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
@@ -9,6 +10,7 @@ import { findQemusUnder, killQemusUnder } from '@quorate/agent/testing/test-node
 import { ImageTaskSchema } from '@quorate/core/api/images';
 import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
 import { ListVmsOutputSchema, vmKind } from '@quorate/core/api/vms';
+import { MIB } from '@quorate/core/units';
 import { encodeExtents } from '@quorate/core/vm-import/extents';
 import { buildVma } from '@quorate/core/vm-import/testing/build-vma';
 import {
@@ -25,7 +27,6 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import * as z from 'zod';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
-const MIB = 2 ** 20;
 const POLL = { timeout: 45_000 };
 /** The disk is larger than one upload. */
 const DISK_BYTES = 40 * MIB;

@@ -1,4 +1,5 @@
 /** Tests `quorate vm import` against an in-process replica that is also a node and runs QEMU. */
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import {
@@ -23,6 +24,7 @@ import { VmImportStatusSchema } from '@quorate/core/api/vm-import';
 import { ListVmsOutputSchema, VmConsoleLogSchema, vmKind } from '@quorate/core/api/vms';
 import { layOutTar } from '@quorate/core/ova/tar';
 import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
+import { MIB } from '@quorate/core/units';
 import { buildVma, type VmaFixture } from '@quorate/core/vm-import/testing/build-vma';
 import { buildDomain } from '@quorate/core/vm-import/testing/libvirt-fixtures';
 import { createApiHelpers, POLL_OPTIONS } from '@quorate/daemon/main/testing/api-helpers';
@@ -36,7 +38,6 @@ import { TINY_GREETING, tinyGuestImage } from '@quorate/qemu/tiny-guest';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type CommandOptions, runCommand } from './testing/run-command';
 
-const MIB = 2 ** 20;
 const MAC = '00:50:56:01:02:03';
 let replica: LocalReplica;
 let dir: string;
@@ -156,7 +157,7 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
     writeFileSync(join(dir, 'office.ovf'), buildOvf({ name: 'office', osType: 'windows9_64Guest', disks }));
     const result = await importVm('office.ovf', '--no-boot-test');
     expect(result).toMatchObject({ status: 0, err: expect.stringContaining('no checksum') });
-    expect(result.out).toContain('Disks: 2.0 MiB');
+    expect(result.out).toContain('Disks: 2 MiB');
     const vm = await query(vmKind.resourceSchema, 'vms.get', { name: 'office' });
     expect(vm).toMatchObject({
       spec: { profile: 'windows' },
@@ -208,7 +209,7 @@ describe.skipIf(installedQemu === null)('quorate vm import', () => {
   it('gives a disk the capacity that the descriptor declares', { tags: ['extended'] }, async () => {
     const disks = [{ file: 'boot.raw', capacityBytes: 1_024 * MIB }];
     writeFileSync(join(dir, 'grown.ovf'), buildOvf({ name: 'grown', disks }));
-    expect((await importVm('grown.ovf', '--no-boot-test')).out).toContain('Disks: 1.0 GiB');
+    expect((await importVm('grown.ovf', '--no-boot-test')).out).toContain('Disks: 1 GiB');
     const volume = join(getPoolDir(), (await getVm('grown')).status.disks[0]?.volume ?? '');
     expect(execFileSync('qemu-img', ['info', volume]).toString()).toContain('virtual size: 1 GiB');
   });

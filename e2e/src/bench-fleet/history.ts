@@ -1,10 +1,12 @@
 /** Measures the metrics history: the CPU time of collecting it, the size of a year, and the time to read a year. */
+
 import path from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HistoryOutputSchema } from '@quorate/core/api/history';
 import { vmKind } from '@quorate/core/api/vms';
-import { MINUTE_MS, TIERS } from '@quorate/core/history/grid';
+import { TIERS } from '@quorate/core/history/grid';
+import { MINUTE_MS } from '@quorate/core/units';
 import { log } from '../bench-jobs/report';
 import { type Fleet, type FleetSize, step, withFleet } from './fleet';
 import { measureCpu } from './measurements';

@@ -2,10 +2,12 @@
  * Compares the block options that a node generates with those of Proxmox VE, on an overlay of an image. The requests
  * reach QEMU's block layer over NBD, so the benchmark needs neither KVM nor a guest.
  */
+
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
+import { MIB } from '@quorate/core/units';
 import type { Volume } from '@quorate/core/vms/vm';
 import { diskNode } from '@quorate/qemu/arguments';
 import { connectNbd, type NbdClient, openNbdClient } from '@quorate/qemu/backup/nbd-client';
@@ -30,7 +32,6 @@ type Workload = {
   readonly send: (client: NbdClient, index: number) => Promise<void>;
 };
 
-const MIB = 2 ** 20;
 const BLOCK = Buffer.alloc(4_096, 1);
 const LARGE_BLOCK = Buffer.alloc(MIB, 2);
 const IMAGE_BYTES = 1_024 * MIB;

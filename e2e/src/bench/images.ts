@@ -2,6 +2,7 @@
  * The "images" benchmark imports a VMDK with 1 GiB of random data through the CLI, on one replica that is also a node.
  * It compares the time with `qemu-img convert` of the same file, and reports the daemon's peak memory.
  */
+
 import { execFile } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -12,6 +13,7 @@ import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { pipeline } from 'node:stream';
 import { promisify } from 'node:util';
+import { MIB } from '@quorate/core/units';
 import type { Replica } from '../harness/replica';
 import { expectSuccess } from '../harness/run-command';
 import { hasQemu } from '../harness/vm-processes';
@@ -20,7 +22,6 @@ import { withBenchCluster } from './bench-cluster';
 import { type BenchContext, type Benchmark, notMeasured, type ResultRow } from './benchmark';
 import { formatMs, median } from './stats';
 
-const MIB = 2 ** 20;
 const IMAGE_MIB = 1_024;
 const MAX_ROUNDS = 3;
 const CLI_TIMEOUT_MS = 900_000;

@@ -7,6 +7,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { WaitForJobsOutputSchema } from '@quorate/core/api/jobs';
 import { VmTaskSchema } from '@quorate/core/api/vms';
+import { MIB } from '@quorate/core/units';
 import type { Cluster } from '../harness/cluster';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import { expectSuccess } from '../harness/run-command';
@@ -24,7 +25,6 @@ import {
 } from './plain-migration';
 import { formatMs, median } from './stats';
 
-const MIB = 2 ** 20;
 const MAX_CPU_RATIO = 1.2;
 const TIMEOUT_MS = 300_000;
 const GUESTS = [

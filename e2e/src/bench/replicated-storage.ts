@@ -1,10 +1,12 @@
 /** The benchmarks "storage-idle", "storage-stall" and "storage-load" measure the installed Ceph with Quorate's settings. */
+
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { availableParallelism, loadavg } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { MIB, MINUTE_MS } from '@quorate/core/units';
 import { parseOutput } from '@quorate/host/service/ceph/commands';
 import { TIMER_SECONDS } from '@quorate/host/service/ceph/tuning';
 import { run } from '@quorate/host/service/disks/programs';
@@ -24,8 +26,6 @@ import {
 import { CEPH_WAIT, type CephCluster, DAEMON_KINDS, spawnBound, withCephCluster } from './ceph-cluster';
 import { formatMs, median, percentile } from './stats';
 
-const MIB = 2 ** 20;
-const MINUTE_MS = 60_000;
 const SETTLE_MS = 30_000;
 const MAX_STALL_RATIO = 0.4;
 const DEFAULT_LOAD_MINUTES = 60;

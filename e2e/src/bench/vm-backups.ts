@@ -4,11 +4,13 @@
  * with the build from `--beside`. The backup to another node has the default options, which include verification. The
  * backup to a directory is not verified, so that it does the same work as restic.
  */
+
 import { execFile } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import { MIB } from '@quorate/core/units';
 import * as z from 'zod';
 import type { Cluster } from '../harness/cluster';
 import { exitedChildrenCpuMs } from '../harness/cpu-time';
@@ -35,7 +37,6 @@ type Costs = { readonly name: string; readonly first: Cost; readonly second: Cos
 type Workload = Awaited<ReturnType<typeof createWorkload>>;
 type Steps = ReturnType<typeof createSteps>;
 
-const MIB = 2 ** 20;
 const CLONES = 5;
 const TIMEOUT_MS = 900_000;
 const UNVERIFIED = { verify: false };

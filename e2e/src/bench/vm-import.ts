@@ -3,6 +3,7 @@
  * not the replica. It compares the CPU time of all processes with that of one copy with a SHA-256, and reports the
  * memory for a sparse disk. The import of a VM includes its boot test.
  */
+
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -11,6 +12,7 @@ import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { imageKind, REDUNDANT_CONDITION } from '@quorate/core/api/images';
+import { MIB } from '@quorate/core/units';
 import { generateVma } from '@quorate/core/vm-import/testing/build-vma';
 import type { Cluster } from '../harness/cluster';
 import { exitedChildrenCpuMs } from '../harness/cpu-time';
@@ -23,7 +25,6 @@ import { formatMs, median } from './stats';
 import { createCpuReader, type Nodes, withBackupCluster } from './vm-backup-cluster';
 import { createDisk } from './vm-backup-disk';
 
-const MIB = 2 ** 20;
 const SPARSE_BYTES = 200 * 2 ** 30;
 /** The time for measuring the load of the idle cluster, which is subtracted. */
 const IDLE_MS = 4_000;

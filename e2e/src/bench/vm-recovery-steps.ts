@@ -1,4 +1,5 @@
 /** The steps that the benchmarks of `vm-recovery.ts` combine. All requests use the API. */
+
 import { execFile } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,6 +7,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { BackupRepositoryPasswordSchema, VmBackupSchema, VmBackupTaskSchema } from '@quorate/core/api/vm-backups';
+import { MIB } from '@quorate/core/units';
 import type { TestCeph } from '@quorate/qemu/testing/ceph';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
 import type { Cluster } from '../harness/cluster';
@@ -22,7 +24,6 @@ import { fillDisk } from './vm-backup-disk';
 export type Steps = ReturnType<typeof createSteps>;
 type RestoreOptions = { readonly node: keyof Nodes; readonly copyFirst?: true };
 
-export const MIB = 2 ** 20;
 const BLOCK_BYTES = 64 * 1_024;
 const TIMEOUT_MS = 120_000;
 const BACKUP_TIMEOUT_MS = 900_000;

@@ -2,10 +2,12 @@
  * The benchmarks of `npm run bench:vm-backups`, which measure verified backups, restores and snapshots with default
  * options. Each target is a ratio of two results of the same run.
  */
+
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { inspect } from 'node:util';
+import { MIB } from '@quorate/core/units';
 import { hasCeph, startTestCeph } from '@quorate/qemu/testing/ceph';
 import { exitedChildrenCpuMs } from '../harness/cpu-time';
 import { hasQemu } from '../harness/vm-processes';
@@ -13,7 +15,7 @@ import { type Benchmark, notMeasured, type ResultRow, rowWithLimit, rowWithoutTa
 import { formatMs } from './stats';
 import { writeSyntheticIndex } from './synthetic-index';
 import { formatMib, formatRatio, formatTimes } from './vm-backups';
-import { MIB, type Steps, withSteps } from './vm-recovery-steps';
+import { type Steps, withSteps } from './vm-recovery-steps';
 import { fillGuestMemory, measurePause } from './vm-snapshot-pause';
 
 /** Yields each result as soon as it is known. `scale` converts a size in MiB to bytes, and applies `--share`. */

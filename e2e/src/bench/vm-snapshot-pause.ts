@@ -1,8 +1,10 @@
 /** Measures how long a guest is paused for a snapshot, from the timestamps of QEMU's events. */
+
 import { randomBytes } from 'node:crypto';
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
+import { MIB } from '@quorate/core/units';
 import { withoutPadding } from '@quorate/core/vms/guest-memory';
 import { FILES } from '@quorate/qemu/arguments';
 import { connectSocket } from '@quorate/qemu/sockets';
@@ -10,7 +12,6 @@ import * as z from 'zod';
 
 type RunCommand = (execute: string, args?: object) => Promise<void>;
 
-const MIB = 2 ** 20;
 /** The firmware and the tiny guest use only the first and the last few MiB of the memory. */
 const RESERVED_BYTES = 4 * MIB;
 const MessageSchema = z.object({

@@ -3,12 +3,14 @@
  * every fault, the guest must still be able to write, and the repository must contain all listed backups and pass
  * `restic check --read-data`.
  */
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, watch, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { JobSchema } from '@quorate/core/api/jobs';
 import { BackupRepositoryPasswordSchema, ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
+import { MIB } from '@quorate/core/units';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import * as z from 'zod';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
@@ -21,7 +23,6 @@ import { TINY_GUEST } from '../harness/vm-requests';
 import { waitFor } from '../harness/wait-for';
 import { dieAt } from './failpoints';
 
-export const MIB = 2 ** 20;
 const DISK_MIB = 32;
 /** A prune waits for a minute before it removes the lock of a backup that lost its connection. */
 export const POLL = { timeout: 120_000, interval: 100 };

@@ -2,10 +2,12 @@
  * Runs VMs in a real Ceph. The fencing tests freeze a whole node, wait for the failover, and then thaw only QEMU, so
  * that nothing except Ceph can stop the old guest. The tiny guest's keys C, W and D count, write and read a number.
  */
+
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
+import { MIB } from '@quorate/core/units';
 import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/ceph';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { findCommand, readDocumentedCommands } from '../documents/commands';
@@ -18,7 +20,6 @@ import { getVmDir, readConsole, typeOnConsole as type } from '../harness/tiny-co
 import { cutPower, hasQemu, runDiskCommand, sendQmpCommand, withSpareMonitor } from '../harness/vm-processes';
 import { type NewVmSpec, TINY_GUEST } from '../harness/vm-requests';
 
-const MIB = 2 ** 20;
 const POLL = { timeout: 60_000, interval: 250 };
 /** Longer than a client that is not blocklisted needs to take over the lock of an image. */
 const LOCK_TAKEOVER_MS = 35_000;

@@ -1,4 +1,5 @@
 /** Tests the provider with real OpenTofu against three replicas with TLS and two nodes. */
+
 import { createHash, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { copyFileSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
@@ -8,6 +9,7 @@ import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { RESOURCE_KINDS } from '@quorate/core/api/resource-kinds';
 import type { ResourceKind } from '@quorate/core/api/resources';
+import { MIB } from '@quorate/core/units';
 import { afterAll, describe, expect, it } from 'vitest';
 import { readApiToken } from '../harness/administrator';
 import { createNodeHosts, createVmHelpers } from '../harness/node-host';
@@ -26,7 +28,6 @@ import {
   runBuildScript,
 } from './opentofu-commands';
 
-const MIB = 2 ** 20;
 const POLL = { timeout: 30_000, interval: 200 };
 const NODES = ['n1', 'n2'];
 /** A disk whose boot sector halts the CPU. */

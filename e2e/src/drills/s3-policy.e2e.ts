@@ -1,4 +1,5 @@
 /** Runs the object store client against Ceph's gateway, with a key that has only the statements of the guide. */
+
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { Readable } from 'node:stream';
@@ -11,6 +12,7 @@ import {
 import { findLifecycleProblems } from '@quorate/core/cluster-backups/snapshots/bucket-lifecycle';
 import type { ObjectHistory } from '@quorate/core/cluster-backups/snapshots/bucket-rollback';
 import type { LockSettings } from '@quorate/core/cluster-backups/snapshots/object-lock';
+import { HOUR_MS } from '@quorate/core/units';
 import { openObjectStore } from '@quorate/host/object-store';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
@@ -19,7 +21,6 @@ import { findCodeBlocks, readDocuments } from '../../../scripts/lib/documents.mj
 import { type CephGateway, hasCephGateway, startCephGateway } from '../harness/ceph-gateway';
 import { testDir } from '../harness/paths';
 
-const HOUR_MS = 3_600_000;
 /** This size needs a multipart upload. */
 const CONTENT = randomBytes(9 * 2 ** 20 + 1);
 const pass = createTestPass(new AbortController().signal);

@@ -2,10 +2,11 @@
 
 import { execFileSync } from 'node:child_process';
 import { statfsSync } from 'node:fs';
+import { MIB } from '@quorate/core/units';
 import { describe, expect, it } from 'vitest';
 import * as z from 'zod';
 import { hasQemu } from '../harness/vm-processes';
-import { combine, MIB, SERVICES, useBackupFaults } from './backup-faults';
+import { combine, SERVICES, useBackupFaults } from './backup-faults';
 
 describe.runIf(hasQemu())('a backup', { timeout: 240_000 }, () => {
   const drill = useBackupFaults('backup-faults', 188);

@@ -1,10 +1,11 @@
 /** Interrupts the restore of a VM backup at each step. */
 
 import { readFileSync } from 'node:fs';
+import { MIB } from '@quorate/core/units';
 import { describe, expect, it } from 'vitest';
 import { sendSignal } from '../harness/processes';
 import { hasQemu } from '../harness/vm-processes';
-import { MIB, POLL, SERVICES, useBackupFaults } from './backup-faults';
+import { POLL, SERVICES, useBackupFaults } from './backup-faults';
 
 describe.runIf(hasQemu())('a restore', { timeout: 240_000 }, () => {
   const drill = useBackupFaults('restore-faults', 198);

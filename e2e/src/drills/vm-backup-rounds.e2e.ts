@@ -5,6 +5,7 @@
  *
  * `DRILL_SEED` selects other random choices, and `DRILL_ROUNDS` sets the number of rounds.
  */
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -16,6 +17,7 @@ import {
   ListVmBackupsOutputSchema,
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
+import { MIB } from '@quorate/core/units';
 import { afterAll, describe, expect, it } from 'vitest';
 import { createNodeHosts, createVmHelpers, type NodeHost } from '../harness/node-host';
 import { childEnv } from '../harness/paths';
@@ -27,7 +29,6 @@ import { runVmRequest, TINY_GUEST, waitForJob } from '../harness/vm-requests';
 const SEED = process.env['DRILL_SEED'] ?? '1';
 const ORDERED_ROUNDS = 12;
 const ROUNDS = Number(process.env['DRILL_ROUNDS'] ?? 110);
-const MIB = 2 ** 20;
 const SECTOR_BYTES = 512;
 /** The cluster size of an overlay, which is a multiple of the cluster size of other disks. */
 const CLUSTER_BYTES = 128 * 1_024;

@@ -1,5 +1,7 @@
 /** Operations on a running Debian guest, with their checks. None of them may reboot the guest. */
+
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
+import { MIB } from '@quorate/core/units';
 import { expect } from 'vitest';
 import { type GuestCluster, LAN_PREFIX, STEP_MS } from './guest-cluster';
 import { connectToVm, type SshGuest } from './ssh-guest';
@@ -11,7 +13,6 @@ export type GuestState = {
 };
 
 const POLL = { timeout: STEP_MS, interval: 1_000 };
-const MIB = 2 ** 20;
 
 const getDataDisk = async (cluster: GuestCluster, vm: string): Promise<string> =>
   `/dev/disk/by-id/virtio-${(await cluster.getVmStatus(vm)).disks[1]?.serial}`;

@@ -2,9 +2,11 @@
  * Freezes one of three Debian 13 hosts with replicated storage and default settings. Each host has `ipmi_sim` as its BMC.
  * The cluster must return to normal without a command.
  */
+
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ListIncidentsOutputSchema } from '@quorate/core/api/incidents';
+import { MINUTE_MS } from '@quorate/core/units';
 import { IPMI_SIM_LOGIN, startIpmiSim } from '@quorate/host/testing/ipmi-sim';
 import { expect, it, onTestFinished } from 'vitest';
 import { testDir } from '../harness/paths';
@@ -15,7 +17,6 @@ import { createStorageCluster, type Member, POLL, type StorageCluster, WAIT } fr
 import { formatSeconds } from './storage-steps';
 import { INSTALLATION, step, usePackages } from './test-hosts';
 
-const MINUTE_MS = 60_000;
 const PORT = 623;
 /** Like a real BMC, the script only accepts a command. The test then switches the power. */
 const CHASSIS_SCRIPT = `cd "$(dirname "$0")"

@@ -2,8 +2,10 @@
  * Creates a cluster with the packages of 0.5.0 on three Debian 13 hosts, and upgrades it as docs/guides/upgrade.md
  * describes. The packages are built from the Git history.
  */
+
 import { existsSync } from 'node:fs';
 import path from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { expect, it, onTestFinished } from 'vitest';
 import { PREVIOUS_RELEASE, prepareBuild } from '../bench/builds';
@@ -12,7 +14,7 @@ import { waitFor } from '../harness/wait-for';
 import { WRITER_DISK_BYTES, WRITER_SCRIPT } from './block-writers';
 import { copyPackages, runOnEach, waitForNodes } from './ha-cluster';
 import { createStorageCluster, installCluster, type Member, POLL, WAIT } from './storage-cluster';
-import { LINUX, MIB, placeVm, selectDisks, TINY_OPTIONS, waitForTinyWrite } from './storage-steps';
+import { LINUX, placeVm, selectDisks, TINY_OPTIONS, waitForTinyWrite } from './storage-steps';
 import { INSTALLATION, log, step, usePackages } from './test-hosts';
 
 const CREDENTIALS = { userName: 'grace', password: 'a password of version 0.5.0' };

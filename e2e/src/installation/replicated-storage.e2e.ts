@@ -8,12 +8,13 @@ import { execFileSync } from 'node:child_process';
 import { StartHostReplacementOutputSchema } from '@quorate/core/api/host-replacements';
 import { TaskSchema } from '@quorate/core/api/tasks';
 import { CEPH_MONITOR_PORT } from '@quorate/core/storage/ceph';
+import { MIB } from '@quorate/core/units';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import type { SystemdHost } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';
 import { findLongestGapMs } from './block-writers';
 import { createStorageCluster, INSTALL_NODE, type Member, POLL, type StorageCluster, WAIT } from './storage-cluster';
-import { failOver, formatSeconds, LINUX, MIB, placeVm, selectDisks, setUpStorage } from './storage-steps';
+import { failOver, formatSeconds, LINUX, placeVm, selectDisks, setUpStorage } from './storage-steps';
 import { bootAfterShutdown, INSTALLATION, PUBLISH, step, usePackages } from './test-hosts';
 
 const getPackages = usePackages();

@@ -1,8 +1,10 @@
 /** The steps that the drills of replicated storage share on Ceph 18 and Ceph 20. */
+
 import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { connect } from 'node:net';
 import path from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { expect } from 'vitest';
 import { toDiskOptions } from '../harness/replicated-storage';
 import type { SystemdHost } from '../harness/systemd-hosts';
@@ -11,7 +13,6 @@ import { findLongestGapMs, getVmsDir, WRITE_PAUSE_SECONDS, WRITER_DISK_BYTES, WR
 import { createApi, type Member, POLL, type StorageCluster, WAIT } from './storage-cluster';
 import { log } from './test-hosts';
 
-export const MIB = 2 ** 20;
 export const LINUX = '--image tiny-linux --memory 128M';
 /** This VM boots immediately, so it shows how long a failover takes without the boot of a guest. */
 const TINY = 'tiny';

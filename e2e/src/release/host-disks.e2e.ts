@@ -2,10 +2,12 @@
  * Tests pools on disks, mirrors and NFS through the CLI, on a real host with the packaged agent and host service. The
  * steps share the host, because every boot takes a long time under emulation.
  */
+
 import { ListHostDisksOutputSchema } from '@quorate/core/api/host-disks';
 import { HostSchema } from '@quorate/core/api/hosts';
 import { poolKind } from '@quorate/core/api/pools';
 import { NFS_EXPORT_OPTIONS, NFS_OWNER_ID } from '@quorate/core/nodes/pool-file-system';
+import { GIB } from '@quorate/core/units';
 import { describe, expect, it } from 'vitest';
 import { createVmHelpers } from '../harness/node-host';
 import { STEP_TIMEOUT_MS } from '../harness/real-hosts/host-shell';
@@ -13,7 +15,6 @@ import type { RealNode } from '../harness/real-hosts/roles';
 import { useRealHosts } from '../harness/real-hosts/use-real-hosts';
 import { expectSuccess } from '../harness/run-command';
 
-const GIB = 2 ** 30;
 /** An NVMe drive that reports degraded reliability. */
 const FAILING_DRIVE = [
   ...['-blockdev', `driver=null-co,node-name=failing,size=${GIB},read-zeroes=on`],

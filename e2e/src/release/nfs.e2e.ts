@@ -2,10 +2,12 @@
  * Tests VM disks on NFS 3, 4.1 and 4.2, with and without root_squash, on a real host with the packaged agent. The steps
  * share the host and the NFS server, because every boot takes a long time under emulation.
  */
+
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import { ListVmBackupsOutputSchema } from '@quorate/core/api/vm-backups';
 import { NFS_EXPORT_OPTIONS, NFS_MOUNT_OPTIONS, NFS_OWNER_ID } from '@quorate/core/nodes/pool-file-system';
+import { MIB } from '@quorate/core/units';
 import { describe, expect, it } from 'vitest';
 import { addLinuxImage, LINUX_GUEST } from '../harness/linux-guests';
 import { createVmHelpers } from '../harness/node-host';
@@ -16,7 +18,6 @@ import { expectSuccess } from '../harness/run-command';
 
 type Share = { readonly pool: string; readonly mount: string; readonly options: string; readonly owner?: string };
 
-const MIB = 2 ** 20;
 const O_DIRECT = 0o40000;
 const TINY = '--image tiny --memory 16M --network none';
 const NO_SQUASH = { options: 'rw,sync,no_root_squash' };

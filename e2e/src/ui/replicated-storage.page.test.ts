@@ -4,13 +4,13 @@ import { expect, type Page } from '@playwright/test';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Check } from '@quorate/core/plans/check';
 import type { StorageStatus } from '@quorate/core/storage/schemas';
+import { GIB } from '@quorate/core/units';
 import { openAction, selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
 import { expectAccessibleAndResponsive } from '../pages/page-assertions';
 import { createSignInPage } from '../pages/sign-in-page';
 import { test } from './testing/simulated-fixtures';
 
-const GIB = 2 ** 30;
 const check = (verdict: Check['verdict'], detail: string): Check => ({ id: 'hosts', verdict, detail, fix: null });
 
 const getSection = (page: Page) => page.getByRole('region', { name: 'Replicated storage', exact: true });

@@ -1,5 +1,6 @@
 /** The operations of the drill `random-operations` that change the disks and snapshots of a VM. */
-import { type Disk, listAttached, MIB, type Model, type ModelVm, NEW_DISK_BYTES, POOLS, withChangedVm } from './model';
+import { MIB } from '@quorate/core/units';
+import { type Disk, listAttached, type Model, type ModelVm, NEW_DISK_BYTES, POOLS, withChangedVm } from './model';
 import { onVm } from './plan';
 import { toRequest } from './testbed';
 

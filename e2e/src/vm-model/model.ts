@@ -2,6 +2,7 @@
  * The model of the drill `random-operations`: what the cluster must contain after each operation. A model is immutable,
  * so the model from before an operation is also the expected result of its cancellation or failure.
  */
+import { MIB } from '@quorate/core/units';
 
 /** The blocks of a disk that are not zero, by their index. A number is the byte that fills the block. */
 export type Blocks = Readonly<Record<number, number | string>>;
@@ -59,7 +60,6 @@ export const SAVED_IMAGE = 'saved';
 export const GROUP_NAME = 'guard';
 /** The UDP ports to which the drill sends packets. */
 export const PORTS = [7_001, 7_002];
-export const MIB = 2 ** 20;
 export const NEW_DISK_BYTES = 2 * MIB;
 export const BLOCK_BYTES = 4_096;
 /** The first block of a system disk. */

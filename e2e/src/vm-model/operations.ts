@@ -1,10 +1,12 @@
 /** The table of all operations of the drill `random-operations`, and those that concern a whole VM or its filters. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { TINY_IMAGE } from '@quorate/core/api/images';
 import { API_VERSION } from '@quorate/core/api/resources';
 import { AppError } from '@quorate/core/errors/app-error';
 import { isErrorCode } from '@quorate/core/errors/codes';
 import { getLocalName, toFullName } from '@quorate/core/resources/names';
+import { MIB } from '@quorate/core/units';
 import { TINY_GUEST } from '../harness/vm-requests';
 import {
   addDisk,
@@ -23,7 +25,6 @@ import {
   GROUP_NAME,
   type Group,
   listAttached,
-  MIB,
   type Model,
   type ModelVm,
   NEW_DISK_BYTES,

@@ -1,11 +1,11 @@
 import type { VmImportStatus } from '@quorate/core/api/vm-import';
 import { AppError } from '@quorate/core/errors/app-error';
+import { MIB } from '@quorate/core/units';
 import { decodeExtents, getExtentEnd } from '@quorate/core/vm-import/extents';
 import { describe, expect, it } from 'vitest';
 import { toResponseError } from './exchange';
 import { type ReadPart, type UploadImportPorts, uploadImport } from './upload-import';
 
-const MIB = 2 ** 20;
 const SIZE = 80 * MIB;
 /** Every second MiB is zero. */
 const CONTENT = new Uint8Array(SIZE);

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { gunzipSync, gzipSync } from 'node:zlib';
+import { MIB } from '@quorate/core/units';
 import { describe, expect, it } from 'vitest';
 import { decodeSnapshot, type Encoding, encodeSnapshot, parseSnapshotFormat } from './snapshot-codec';
 import {
@@ -13,7 +14,6 @@ import {
   toChunks,
 } from './testing/snapshot-fixtures';
 
-const MIB = 1024 * 1024;
 const plain = createFakeSnapshot();
 const decode = (stored: Buffer, size = 40_000) =>
   collect(decodeSnapshot(toChunks(stored, size), parseSnapshotFormat(stored.subarray(0, 1_024)), keys));

@@ -4,8 +4,8 @@
  */
 
 import { HOST_METRICS, SAMPLE_EVERY_MS } from '@quorate/core/api/history-metrics';
-import { MINUTE_MS } from '@quorate/core/history/grid';
 import { MAX_REPORTED_SUBJECTS, RECENT_MINUTES, type RecentMetrics } from '@quorate/core/history/wire';
+import { MINUTE_MS } from '@quorate/core/units';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';

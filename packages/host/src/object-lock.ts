@@ -1,4 +1,5 @@
 /** Reads a bucket's S3 Object Lock configuration, and sets and extends the locks of objects, for `object-store.ts`. */
+
 import { createHash } from 'node:crypto';
 import {
   type BucketLock,
@@ -9,12 +10,12 @@ import {
   UNKNOWN_BUCKET_LOCK,
 } from '@quorate/core/cluster-backups/snapshots/object-lock';
 import { AppError } from '@quorate/core/errors/app-error';
+import { DAY_MS } from '@quorate/core/units';
 import { systemClock } from '@quorate/kit/clock';
 import { listAll } from './object-read';
 import { hasErrorName, hasResponse } from './object-store-failure';
 import type { BucketContext, LockParameters } from './object-upload';
 
-const DAY_MS = 86_400_000;
 /** How long a client uses the configuration that it has read. Continuous backup keeps one client open. */
 const CONFIGURATION_TTL_MS = 600_000;
 /** The errors with which a store reports that a bucket or an object has no lock. */

@@ -1,17 +1,18 @@
 /** Tests uploads against a stub server, which records the requests and can leave a part unanswered. */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
+import { MIB } from '@quorate/core/units';
 import { DIRECT } from '@quorate/kit/proxy-settings';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { openObjectStore } from './object-store';
 import { errorBody } from './testing/stub-store';
 
-const MIB = 1_048_576;
 const content = randomBytes(9 * MIB);
 const md5 = (bytes: Buffer) => createHash('md5').update(bytes);
 

@@ -2,11 +2,10 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { PassThrough, Readable, Writable } from 'node:stream';
+import { MIB } from '@quorate/core/units';
 import { expect, it, onTestFinished } from 'vitest';
 import { copyBuffer, freeBuffer, readBlocks, receiveCopies, writeBlock } from './blocks';
 import { exchangeFrames, type Frame, type SendFrame } from './wire-frames';
-
-const MIB = 2 ** 20;
 
 it('frees a buffer, but not the memory behind a slice', () => {
   const buffer = Buffer.alloc(MIB);

@@ -5,11 +5,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CertificateUploadSchema } from '@quorate/core/api/certificates';
+import { DAY_MS } from '@quorate/core/units';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { certificateUploadParser } from './certificate-upload';
 import { describeCertificate, describeChain } from './describe-certificates';
 
-const DAY_MS = 86_400_000;
 const NAME = '-addext subjectAltName=DNS:quorate.example.net';
 const TRIPLE_DES = '-keypbe PBE-SHA1-3DES -certpbe PBE-SHA1-3DES -macalg sha1';
 const UNICODE = 'pä€密🔑';

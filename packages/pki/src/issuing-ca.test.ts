@@ -4,13 +4,13 @@ import { X509Certificate } from 'node:crypto';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { DAY_MS } from '@quorate/core/units';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createClusterCa } from './ca';
 import { identifyPeer, parseChain } from './chain';
 import { ensureLeaves } from './leaf-files';
 import type { ClusterCa } from './types';
 
-const DAY_MS = 86_400_000;
 const START_MS = Date.parse('2030-01-01T00:00:00Z');
 let dir: string;
 beforeEach(async () => {

@@ -2,11 +2,11 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDiskTool } from './disk-tool';
 import { installedQemu } from './testing/installed';
 
-const MIB = 2 ** 20;
 const { signal } = new AbortController();
 const tool = createDiskTool(dirname(installedQemu?.img ?? ''));
 let path = '';

@@ -1,8 +1,6 @@
+import { MIB, TIB } from '@quorate/core/units';
 import { expect, it } from 'vitest';
 import { countMigratedBits, createStallResolver } from './migration-bitmaps';
-
-const MIB = 2 ** 20;
-const TIB = 2 ** 40;
 
 const createNode = (sizeBytes: number, bitmaps: readonly object[]) => ({
   'node-name': 'disk0',

@@ -1,8 +1,10 @@
 // Tests that a live migration between two real QEMU processes carries the dirty bitmaps of backups.
+
 import { execFileSync, spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { commitTracking, queryBlockNodes, removeTemporaryBitmaps, startTracking } from './backup/bitmaps';
 import {
@@ -19,7 +21,6 @@ import { connectSocket } from './sockets';
 import { runDiskCommand } from './testing/guest-writes';
 import { installedQemu } from './testing/installed';
 
-const MIB = 2 ** 20;
 const { signal } = new AbortController();
 
 const startQemu = async (dir: string, name: string, args: readonly string[]): Promise<Qmp> => {

@@ -2,12 +2,10 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { GIB, MIB } from '@quorate/core/units';
 import { expect, it, onTestFinished } from 'vitest';
 import { buildRestoreMap } from './restore-map';
 import { installedQemu } from './testing/installed';
-
-const MIB = 2 ** 20;
-const GIB = 2 ** 30;
 
 it.skipIf(installedQemu === null)("builds a valid map in which only the backup's whole clusters are missing", () => {
   const cwd = mkdtempSync(join(tmpdir(), 'restore-map-'));

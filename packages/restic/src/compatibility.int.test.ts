@@ -3,6 +3,7 @@ import { randomBytes, randomInt } from 'node:crypto';
 import { readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { MIB } from '@quorate/core/units';
 import { readEnvironment } from '@quorate/kit/environment';
 import { describe, expect, it } from 'vitest';
 import { type Backend, listIds, toRelativePath } from './backend';
@@ -14,7 +15,7 @@ import { repairIndex } from './repair-index';
 import { initRepository, openRepository } from './repository';
 import { forgetSnapshots } from './snapshots';
 import { installedRestic, resticVersions, runStockRestic } from './testing/installed';
-import { backUp, createTestLocation, createTestRepository, MIB, openDisk, readDisk } from './testing/test-repository';
+import { backUp, createTestLocation, createTestRepository, openDisk, readDisk } from './testing/test-repository';
 
 const CHUNK = MIB / 4;
 const extended = { tags: ['extended'] };

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { MIB } from '@quorate/core/units';
 import { describe, expect, it } from 'vitest';
 import { listIds } from './backend';
 import { createPacker } from './blob-store';
@@ -7,7 +8,7 @@ import { computeId, encrypt } from './crypto';
 import { loadIndexFile } from './pack-index';
 import type { Repository } from './repository';
 import { installedRestic } from './testing/installed';
-import { backUp, createTestRepository, MIB, readDisk } from './testing/test-repository';
+import { backUp, createTestRepository, readDisk } from './testing/test-repository';
 
 const listPacks = async (repository: Repository) => {
   const names = await listIds(repository.backend, 'index', repository.signal);

@@ -1,11 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { expect, it } from 'vitest';
 import { toRelativePath } from './backend';
 import { openSnapshotReader } from './snapshot-reader';
 import { forgetSnapshots, type SnapshotReference } from './snapshots';
-import { backUp, createTestRepository, MIB } from './testing/test-repository';
+import { backUp, createTestRepository } from './testing/test-repository';
 
 const CHUNK = MIB / 4;
 /** The random chunks. Compressed zeros take almost no space. */

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { MIB } from '@quorate/core/units';
 import { untilAborted } from '@quorate/kit/abort';
 import type { Clock } from '@quorate/kit/clock';
 import { describe, expect, it, vi } from 'vitest';
@@ -13,7 +14,7 @@ import { repairIndex } from './repair-index';
 import type { Repository } from './repository';
 import { forgetSnapshots } from './snapshots';
 import { readPackGroups, surveySnapshots } from './survey';
-import { backUp, createTestRepository, MIB } from './testing/test-repository';
+import { backUp, createTestRepository } from './testing/test-repository';
 import { removeUnusedPacks } from './unused-packs';
 
 const ALL_GROUPS = { firstGroup: 200, groupCount: 256, maxBytes: 2 ** 40 };

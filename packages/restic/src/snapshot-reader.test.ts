@@ -1,6 +1,7 @@
 import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { GIB, MIB } from '@quorate/core/units';
 import { describe, expect, it } from 'vitest';
 import { listIds, toRelativePath } from './backend';
 import { openBlobStore } from './blob-store';
@@ -8,10 +9,9 @@ import { computeId } from './crypto';
 import { forEachBlobId } from './disk-tree';
 import type { Repository } from './repository';
 import type { DiskSource } from './snapshot-writer';
-import { backUp, createTestRepository, MIB, openDisk, readDisk, recordLoads } from './testing/test-repository';
+import { backUp, createTestRepository, openDisk, readDisk, recordLoads } from './testing/test-repository';
 
 const CHUNK = MIB / 4;
-const GIB = 2 ** 30;
 const corrupt = { code: 'REPOSITORY_CORRUPT' };
 
 const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);

@@ -2,6 +2,7 @@
  * What the agent's Ceph clients, its heartbeat program and QEMU must do on the model of Ceph and on the real Ceph.
  * `ceph.ts` runs each case in one process on a host of a healthy cluster.
  */
+
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,6 +14,7 @@ import { createCephConnections } from '@quorate/agent/pools/rbd/connections';
 import { createHeartbeats, HEARTBEAT_TIMEOUT_MS, readHeartbeat, revokeRuns } from '@quorate/agent/pools/rbd/heartbeat';
 import { formatDeadline, parseDeadline, sinceBootMs } from '@quorate/agent/watchdog';
 import type { CephConnection } from '@quorate/core/storage/rbd';
+import { MIB } from '@quorate/core/units';
 import { CONFIRMATION_MS } from '@quorate/core/vms/arbiter';
 import { systemClock as clock } from '@quorate/kit/clock';
 import { execDetached } from '@quorate/kit/exec-detached';
@@ -35,7 +37,6 @@ type NodeOptions = {
 export type CephNode = Awaited<ReturnType<typeof openCephNode>>;
 
 const SEARCH_PATH = '/usr/bin';
-const MIB = 2 ** 20;
 const pool = { name: 'replicated', type: 'rbd', path: 'vms' } as const;
 
 /** Provides what an agent has. Call `close` afterward. */

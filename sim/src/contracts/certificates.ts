@@ -1,7 +1,6 @@
+import { DAY_MS } from '@quorate/core/units';
 import { buildCertificate } from '@quorate/pki/certificate-builder';
 import { generateKey } from '@quorate/pki/keys';
-
-const DAY_MS = 86_400_000;
 
 /** Creates a CA, and a certificate for a server or client on the loopback address. It is valid for a day from `nowMs`. */
 export const createCertificates = async (commonName: string, nowMs = Date.now()) => {

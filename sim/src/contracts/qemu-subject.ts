@@ -1,8 +1,10 @@
 /** Starts QEMU for the contract in `qemu.ts` with the product's own command line, as the agent would. */
+
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import type { VmDisk, VmSpec, Volume } from '@quorate/core/vms/vm';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { createDiskTool } from '@quorate/qemu/disk-tool';
@@ -15,7 +17,6 @@ import { tinyGuestImage } from '@quorate/qemu/tiny-guest';
 
 export type QemuSubject = Awaited<ReturnType<typeof createQemuSubject>>;
 
-export const MIB = 2 ** 20;
 /** QEMU 7.2 can corrupt the memory of a migrated guest without this padding. */
 const MEMORY_BYTES = 16 * MIB + 8_192;
 

@@ -1,4 +1,5 @@
 /** What the product expects of QEMU, its tools and the watchdog script. The real programs and their models must pass. */
+
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -7,6 +8,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { formatDeadline, sinceBootMs, startWatchdog } from '@quorate/agent/watchdog';
+import { MIB } from '@quorate/core/units';
 import { FILES } from '@quorate/qemu/arguments';
 import { findStandaloneQcow2Problem } from '@quorate/qemu/disk-header';
 import { readDiskActivity } from '@quorate/qemu/disk-waits';
@@ -21,7 +23,7 @@ import { findQemu, isAlive, waitForProcessExit } from '@quorate/qemu/process';
 import { openQmp } from '@quorate/qemu/qmp';
 import { connectSocket } from '@quorate/qemu/sockets';
 import { TINY_GREETING } from '@quorate/qemu/tiny-guest';
-import { MIB, type QemuSubject } from './qemu-subject';
+import type { QemuSubject } from './qemu-subject';
 
 type Run = Awaited<ReturnType<QemuSubject['launch']>>;
 

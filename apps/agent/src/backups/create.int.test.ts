@@ -1,8 +1,10 @@
 // Tests backups and restores on one node, with real QEMU processes and the real restic.
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { backupCalls } from '@quorate/core/vm-backups/backup-calls';
 import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import type { VmSpec } from '@quorate/core/vms/vm';
@@ -27,7 +29,6 @@ import { describe, expect, it, onTestFinished, type TestContext } from 'vitest';
 import { openBackupNode, testVolume } from '../testing/backup-node';
 import { signal } from '../testing/test-node';
 
-const MIB = 2 ** 20;
 const DISK_BYTES = 32 * MIB + 512;
 const EXTENDED = { tags: ['extended'] };
 /** For tests with about ten backups or restores, which can take over a minute on a busy host. */

@@ -1,8 +1,10 @@
 // Backs up a Linux guest that has many disk requests in progress while QEMU's block nodes are added and removed.
 // @module-tag extended
+
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { installedRestic } from '@quorate/restic/testing/installed';
@@ -10,7 +12,6 @@ import { expect, it } from 'vitest';
 import { openBackupNode } from '../testing/backup-node';
 
 const LINUX_IMAGE = join(import.meta.dirname, '../../../../.quorate/tools/tiny-linux.qcow2');
-const MIB = 2 ** 20;
 const DISK_MIB = 8;
 const canRun = installedQemu !== null && installedRestic !== null && existsSync(LINUX_IMAGE);
 

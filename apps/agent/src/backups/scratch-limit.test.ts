@@ -1,9 +1,9 @@
+import { MIB } from '@quorate/core/units';
 import type { PoolLocation } from '@quorate/core/vms/vm';
 import { untilAborted } from '@quorate/kit/abort';
 import { expect, it } from 'vitest';
 import { planScratchBytes, type Scratch, withScratchLimit } from './scratch-limit';
 
-const MIB = 2 ** 20;
 const { signal } = new AbortController();
 
 const scratch = (name: string, mib: number): Scratch => ({

@@ -1,9 +1,11 @@
 // Tests the verification of backups on one node, with real QEMU processes and the real restic.
 // @module-tag extended
+
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { BACKUP_FILES, backupCalls } from '@quorate/core/vm-backups/backup-calls';
 import { firmwareCalls } from '@quorate/core/vms/firmware';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
@@ -15,7 +17,6 @@ import { describe, expect, it } from 'vitest';
 import { openBackupNode, testVolume } from '../testing/backup-node';
 import { findQemusUnder } from '../testing/test-node';
 
-const MIB = 2 ** 20;
 const TEST_VM = { cpus: 1, memoryBytes: 16 * MIB, pool: testVolume('any').pool, disks: [{ slot: 0 }] };
 const failure = (message: string) => ({ outcome: 'failed', message: expect.stringContaining(message) });
 

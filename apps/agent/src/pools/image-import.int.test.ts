@@ -1,4 +1,5 @@
 // Imports real files of every format, which qemu-img and the compressors create, into a pool of an agent.
+
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -12,13 +13,13 @@ import {
   type ImportRequest,
   imageImportStream,
 } from '@quorate/core/storage/image-calls';
+import { MIB } from '@quorate/core/units';
 import { findProgram } from '@quorate/qemu/import/sandbox';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { afterAll, describe, expect, it } from 'vitest';
 import { linkInMemory } from '../testing/link-in-memory';
 import { createPoolService } from './service';
 
-const MIB = 2 ** 20;
 const dir = mkdtempSync(join(tmpdir(), 'quorate-import-'));
 const poolDir = join(dir, 'pools', 'local');
 const link = linkInMemory({ dir });

@@ -1,4 +1,5 @@
 /** The tests of VM imports that every type of storage pool must pass. */
+
 import { execFileSync } from 'node:child_process';
 import { createHash, randomBytes, randomUUID } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -6,6 +7,7 @@ import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import { gzipSync } from 'node:zlib';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
+import { MIB } from '@quorate/core/units';
 import { backupCalls } from '@quorate/core/vm-backups/backup-calls';
 import { type Extent, encodeExtents } from '@quorate/core/vm-import/extents';
 import { buildVma } from '@quorate/core/vm-import/testing/build-vma';
@@ -20,7 +22,6 @@ import { createSpec, signal } from './test-node';
 type PoolNode = Awaited<ReturnType<typeof openPoolNode>>;
 type ImportOptions = { readonly disks?: number; readonly idleTimeoutMs?: number };
 
-const MIB = 2 ** 20;
 const DISK_BYTES = 4 * MIB;
 const POLL = { timeout: 45_000, interval: 20 };
 

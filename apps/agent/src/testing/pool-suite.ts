@@ -1,4 +1,5 @@
 /** The tests that every pool driver must pass. They run a node's real services, with QEMU and the tiny test guest. */
+
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -6,6 +7,7 @@ import { ConfigSchema } from '@quorate/core/config/schema';
 import type { NodeCall } from '@quorate/core/nodes/link';
 import { poolCalls, volumeCalls } from '@quorate/core/storage/pool-calls';
 import { type CephConnection, cephConnectionRequest } from '@quorate/core/storage/rbd';
+import { MIB } from '@quorate/core/units';
 import { firmwareCalls } from '@quorate/core/vms/firmware';
 import { seedCalls } from '@quorate/core/vms/seed-calls';
 import type { PoolLocation, VmSpec, Volume } from '@quorate/core/vms/vm';
@@ -21,8 +23,6 @@ import { createPoolService } from '../pools/service';
 import { startServices } from '../services';
 import { linkInMemory } from './link-in-memory';
 import { attachConsole, createSpec, killQemusUnder, signal } from './test-node';
-
-const MIB = 2 ** 20;
 
 /** Runs a command of qemu-io. Throws if it fails, which includes reading another pattern than the expected one. */
 const runIo = ({ path, format }: DiskLocation, command: string): void =>

@@ -1,9 +1,11 @@
 /** Tests an instant restore into a pool that needs a restore map, with real QEMU processes and a real repository. */
+
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
+import { MIB } from '@quorate/core/units';
 import { backupCalls } from '@quorate/core/vm-backups/backup-calls';
 import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
@@ -19,7 +21,6 @@ import { createSpec, killQemusUnder, signal } from './test-node';
 
 type Node = Awaited<ReturnType<typeof openPoolNode>>;
 
-const MIB = 2 ** 20;
 /** The disk ends with a partial cluster. */
 const SIZE_BYTES = 24 * MIB + 4_096;
 const HALF_BYTES = 16 * MIB;

@@ -3,10 +3,10 @@
  * dialer, dispatcher, claim service and status reporter over mutual TLS. It has no QEMU, storage or devices. The
  * benchmark declares the interface of this file in e2e/src/bench-fleet/simulator.ts.
  */
+
 import { randomBytes } from 'node:crypto';
 import { PassThrough } from 'node:stream';
 import { VM_METRICS } from '@quorate/core/api/history-metrics';
-import { MINUTE_MS } from '@quorate/core/history/grid';
 import { historyCalls } from '@quorate/core/history/wire';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { networkCalls } from '@quorate/core/networks/network-calls';
@@ -15,6 +15,7 @@ import type { NodeFacts } from '@quorate/core/nodes/node';
 import { NODE_JOIN_PATH, NodeCertificateSchema, nodeCalls, nodeRequests } from '@quorate/core/nodes/node-wire';
 import { X86_CAPABILITIES } from '@quorate/core/placement/testing/placement-cluster';
 import { poolCalls, poolStreams, volumeCalls } from '@quorate/core/storage/pool-calls';
+import { MINUTE_MS } from '@quorate/core/units';
 import { QUORATE_VERSION } from '@quorate/core/version';
 import { seedCalls } from '@quorate/core/vms/seed-calls';
 import type { VmSpec } from '@quorate/core/vms/vm';

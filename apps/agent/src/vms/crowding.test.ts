@@ -1,8 +1,7 @@
 // The file system has 64 GiB, so the margin is 1,024 MiB, and every project may allocate 128 MiB.
+import { MIB } from '@quorate/core/units';
 import { expect, it } from 'vitest';
 import { planPauses, type VmGrowth } from './crowding';
-
-const MIB = 2 ** 20;
 
 const idle = (id: string, project: string, mib = 0): VmGrowth => ({ id, project, bytes: mib * MIB, isGrowing: false });
 const growing = (id: string, project: string, mib: number): VmGrowth => ({

@@ -5,6 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
+import { MIB } from '@quorate/core/units';
 import type { SnapshotMemory, VmSnapshot, VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withSpareMonitor } from '@quorate/qemu/testing/guest-writes';
@@ -14,7 +15,6 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { openTestNode } from '../testing/test-node';
 import * as guestAgent from './guest-agent';
 
-const MIB = 2 ** 20;
 const inspectImage = (disk: string) => {
   const info = JSON.parse(
     execFileSync(installedQemu?.img ?? '', ['info', '-U', '--output=json', disk], { encoding: 'utf8' }),

@@ -1,7 +1,9 @@
 // Tests the use of the guest agent against a simulated guest, because a real agent would freeze the test host.
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { HOUR_MS } from '@quorate/core/units';
 import { silentLogger } from '@quorate/kit/logger';
 import { createAcceleratedClock } from '@quorate/kit/testing/accelerated-clock';
 import { detachedLauncher } from '@quorate/qemu/launcher';
@@ -13,7 +15,6 @@ import { startThawHelper } from './thaw-helper';
 
 const MAC = '52:54:00:00:00:01';
 const launcher = detachedLauncher('');
-const HOUR_MS = 3_600_000;
 const { signal } = new AbortController();
 
 const toInterface = (mac: string, addresses: readonly string[]) => ({

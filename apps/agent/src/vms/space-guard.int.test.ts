@@ -1,9 +1,11 @@
 // Tests a replica whose guests share a file system of 64 MiB with etcd. etcd needs 16 MiB of it, guests are paused
 // below 24 MiB, and resume at 28 MiB. Other writers leave 30 MiB.
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, statfsSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { createTestMember, testCerts } from '@quorate/etcd/testing/test-member';
 import { untilAborted } from '@quorate/kit/abort';
@@ -17,7 +19,6 @@ import { openTestNode, signal } from '../testing/test-node';
 import { reserveSpace } from './full-pool';
 import { predictGuestPause } from './guest-pause';
 
-const MIB = 2 ** 20;
 const POLL = { timeout: 30_000 };
 const EXTENDED = { tags: ['extended'], timeout: 120_000 };
 const StatusSchema = z.object({ running: z.boolean() });

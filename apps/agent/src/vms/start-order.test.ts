@@ -1,5 +1,7 @@
 // Tests how long a node retries an automatic start. Every start fails here, because the node has no QEMU.
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { MINUTE_MS } from '@quorate/core/units';
 import { silentLogger } from '@quorate/kit/logger';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -7,8 +9,6 @@ import { createPoolWatch } from '../pools/watch';
 import type { VmContext } from './deps';
 import type { ManagedVm } from './managed-vm';
 import { startRestartLoop } from './start-order';
-
-const MINUTE_MS = 60_000;
 
 it('does not give up on a VM while its storage is down after a power-on', async () => {
   const stop = new AbortController();

@@ -15,9 +15,9 @@ import {
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { formatSnapshotName, parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
-import { formatBytes } from '../view/format';
 import { defineCommand, printResult } from './command';
 import { waitForJobs } from './job-wait';
 import { OVERWRITE_OPTION, renameToOutput, requireWritableOutput, toTemporaryPath } from './output-file';

@@ -16,12 +16,13 @@ import {
 } from '@quorate/core/api/diagnostics';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { bundleFileName } from '@quorate/core/health/bundle-name';
+import { formatBytes } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { Option } from 'commander';
 import type * as z from 'zod';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
-import { count, formatBytes } from '../view/format';
+import { count } from '../view/format';
 import { type Column, formatTable } from '../view/table';
 import { defineCommand, isRetryableQueryError, parseWholeNumber, printResult, validateInput } from './command';
 import { createDisconnectReporter, watchByPolling } from './watch';

@@ -17,12 +17,12 @@ import {
 } from '@quorate/core/api/files';
 import { describeCopies } from '@quorate/core/descriptions/file-copies';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { systemClock } from '@quorate/kit/clock';
 import { hashFile, hashStream } from '@quorate/kit/hash-file';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
-import { formatBytes } from '../view/format';
 import { formatTable } from '../view/table';
 import { defineCommand, defineCommandGroup, isRetryableQueryError, printResult, validateInput } from './command';
 import { defineDeleteCommand, defineListCommand } from './declared-commands';

@@ -19,11 +19,10 @@ import {
   type VmMetricId,
 } from '@quorate/core/api/history-metrics';
 import { formatDuration } from '@quorate/core/text/duration';
-import { formatTime } from '@quorate/core/text/format';
+import { formatBytes, formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Command } from 'commander';
 import type { CommandFactory } from '../usage/command-factory';
-import { formatBytes } from '../view/format';
 import { drawSparkline } from '../view/metrics';
 import { formatTable } from '../view/table';
 import { defineCommand, parseWholeNumber, printResult, validateInput } from './command';

@@ -15,12 +15,13 @@ import {
 } from '@quorate/core/api/image-catalogs';
 import { ImageTaskSchema } from '@quorate/core/api/images';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import { getDefaultSize } from '@quorate/core/vms/vm-defaults';
 import { readUserText } from '@quorate/kit/user-file';
 import { Option } from 'commander';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
-import { formatBytes, formatTimeAgo } from '../view/format';
+import { formatTimeAgo } from '../view/format';
 import { formatTable } from '../view/table';
 import { parseYamlInput } from '../yaml-input';
 import { defineCommand, defineCommandGroup, printResult, validateInput } from './command';

@@ -12,6 +12,7 @@ import {
   REDUNDANT_CONDITION,
 } from '@quorate/core/api/images';
 import { AppError } from '@quorate/core/errors/app-error';
+import { formatBytes } from '@quorate/core/text/format';
 import {
   type ImageDefaults,
   ImageDefaultsSchema,
@@ -25,7 +26,6 @@ import type { QuorateClient } from '../client';
 import { openLocalFile } from '../import-sources/local-file';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
-import { formatBytes } from '../view/format';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
 import { createProgressDisplay } from '../view/progress';
 import { type Column, formatKeyValues, formatTable } from '../view/table';

@@ -17,12 +17,11 @@ import {
   WatchKvInputSchema,
 } from '@quorate/core/api/kv';
 import { AppError } from '@quorate/core/errors/app-error';
-import { formatTime } from '@quorate/core/text/format';
+import { formatBytes, formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
-import { formatBytes } from '../view/format';
 import { formatTable } from '../view/table';
 import { confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { LOCAL_OPTION, type LocalOption, toConsistencyInput, warnIfStale } from './local-read';

@@ -2,8 +2,9 @@
 
 import { type Node, nodeKind } from '@quorate/core/api/nodes';
 import { describeLinkFault, describeNodeDiskIo, getUsableMemoryBytes } from '@quorate/core/nodes/node';
+import { formatBytes } from '@quorate/core/text/format';
 import type { Session } from '../session';
-import { count, formatBytes, formatTimestamp } from '../view/format';
+import { count, formatTimestamp } from '../view/format';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from '../view/labels';
 import { formatTable } from '../view/table';
 import { searchOption } from './paging';

@@ -16,6 +16,7 @@ import { describeForecast, FORECAST_RANGE, forecastFull } from '@quorate/core/hi
 import { formatDiskIo, formatFileSystem } from '@quorate/core/nodes/pool-file-system';
 import { FENCING_TEXTS } from '@quorate/core/storage/fencing';
 import { getPoolCapabilities, POOL_TYPES, type PoolType } from '@quorate/core/storage/pool-types';
+import { formatBytes } from '@quorate/core/text/format';
 import { withoutTrailingSlashes } from '@quorate/core/text/strings';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { readUserText } from '@quorate/kit/user-file';
@@ -23,7 +24,7 @@ import { type Command, Option } from 'commander';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
-import { count, formatBytes, formatTimeAgo } from '../view/format';
+import { count, formatTimeAgo } from '../view/format';
 import { getLabelLines, LABELS_COLUMN } from '../view/labels';
 import { formatKeyValues, formatTable } from '../view/table';
 import { defineCommand, printResult, validateInput } from './command';

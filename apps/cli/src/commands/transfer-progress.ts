@@ -1,7 +1,7 @@
 // Progress output for the commands that upload or download large files.
 
+import { formatBytes } from '@quorate/core/text/format';
 import type { Session } from '../session';
-import { formatBytes } from '../view/format';
 
 const PROGRESS_STEP = 0.25;
 

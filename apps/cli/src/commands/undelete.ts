@@ -7,9 +7,10 @@ import {
   UndeleteSnapshotOutputSchema,
 } from '@quorate/core/api/backups';
 import { OneVmBackupSchema, VmBackupSchema } from '@quorate/core/api/vm-backups';
+import { formatBytes } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { CommandFactory } from '../usage/command-factory';
-import { formatBytes, formatTimestamp } from '../view/format';
+import { formatTimestamp } from '../view/format';
 import { formatTable } from '../view/table';
 import { defineCommand, printResult, validateInput } from './command';
 

@@ -9,13 +9,13 @@ import {
   toDownloadName,
   VmBackupDownloadSchema,
 } from '@quorate/core/api/vm-backup-files';
+import { formatBytes } from '@quorate/core/text/format';
 import type { GuestFile, GuestFileSystem, GuestListing } from '@quorate/core/vm-backups/guest-files';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type * as z from 'zod';
 import type { QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
-import { formatBytes } from '../view/format';
 import { formatTable } from '../view/table';
 import { defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { OVERWRITE_OPTION, renameToOutput, requireWritableOutput, toTemporaryPath } from './output-file';

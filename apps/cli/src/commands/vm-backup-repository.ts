@@ -7,10 +7,11 @@ import {
   OneBackupRepositorySchema,
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
+import { formatBytes } from '@quorate/core/text/format';
 import * as z from 'zod';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
-import { formatBytes, formatTimeAgo } from '../view/format';
+import { formatTimeAgo } from '../view/format';
 import { formatTable } from '../view/table';
 import { defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { followTask, NO_WAIT_OPTION, type TaskOptions } from './vm-task';

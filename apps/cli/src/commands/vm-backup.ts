@@ -19,6 +19,7 @@ import {
   VmBackupTaskSchema,
 } from '@quorate/core/api/vm-backups';
 import { describeOmissions } from '@quorate/core/descriptions/disk-change';
+import { formatBytes } from '@quorate/core/text/format';
 import { FullNameSchema } from '@quorate/core/vms/vm';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { type Command, Option } from 'commander';
@@ -27,7 +28,7 @@ import type { Api, QuorateClient } from '../client';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
 import { withForms } from '../usage/forms';
-import { formatBytes, formatTimeAgo, formatTimestamp } from '../view/format';
+import { formatTimeAgo, formatTimestamp } from '../view/format';
 import { formatKeyValues, formatTable } from '../view/table';
 import { confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { undeleteVmBackupCommand } from './undelete';

@@ -12,6 +12,7 @@ import {
 import { NamedVmSchema, type Vm, type VmTask, VmTaskSchema, vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toBytes } from '@quorate/core/resources/size';
+import { formatBytes } from '@quorate/core/text/format';
 import { describeImportResult } from '@quorate/core/vms/import-confirmation';
 import { DiskBusSchema, FullNameSchema, NicModelSchema } from '@quorate/core/vms/vm';
 import { DecompressedStartSchema } from '@quorate/core/vms/vm-import-calls';
@@ -23,7 +24,6 @@ import { openSource } from '../import-sources/open-source';
 import type { Source } from '../import-sources/source';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
-import { formatBytes } from '../view/format';
 import { createProgressDisplay } from '../view/progress';
 import { formatImportPlan } from '../view/vm-import';
 import { confirm, defineCommand, parseWholeNumber, printResult, validateInput } from './command';

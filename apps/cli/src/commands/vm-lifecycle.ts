@@ -2,17 +2,16 @@
 
 import { CloneVmInputSchema, ResizeVmInputSchema, vmKind } from '@quorate/core/api/vms';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
+import { formatBytes } from '@quorate/core/text/format';
+import { MIB } from '@quorate/core/units';
 import { Option } from 'commander';
 import * as z from 'zod';
 import type { CommandFactory } from '../usage/command-factory';
-import { formatBytes } from '../view/format';
 import { confirm, parseWholeNumber, validateInput } from './command';
 import { getResource } from './resource-requests';
 import { requirePossible } from './vm-plan';
 import { forEachVm } from './vm-selection';
 import { defineVmTaskCommand, parseSize, runTask, type TaskOptions, YES_OPTION } from './vm-task';
-
-const MIB = 2 ** 20;
 
 export const resizeCommand: CommandFactory = (run) =>
   defineVmTaskCommand(

@@ -1,14 +1,15 @@
 /** Runs `quorate vm list`, `console` and `stop` through the node agent of this host, when the cluster is unavailable. */
+
 import { Duplex } from 'node:stream';
 import { AppError } from '@quorate/core/errors/app-error';
 import { toFullName } from '@quorate/core/resources/names';
+import { formatBytes } from '@quorate/core/text/format';
 import { type LocalVm, localVmCalls } from '@quorate/core/vms/local-calls';
 import { hasProcess } from '@quorate/core/vms/vm';
 import { parseMessage, type Wire } from '@quorate/kit/wire';
 import { findReasonForLocalAgent, withLocalAgent } from '../local-agent';
 import type { Session } from '../session';
 import type { ConsoleHandlers } from '../transport/console';
-import { formatBytes } from '../view/format';
 import { type Column, formatTable } from '../view/table';
 import { printResult } from './command';
 import type { LocalOption } from './local-read';

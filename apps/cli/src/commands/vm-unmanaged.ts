@@ -8,9 +8,9 @@ import {
   UNMANAGED_REASON_TEXTS,
   type UnmanagedVm,
 } from '@quorate/core/api/unmanaged-vms';
+import { formatBytes } from '@quorate/core/text/format';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
-import { formatBytes } from '../view/format';
 import { formatTable } from '../view/table';
 import { confirm, defineCommand, defineCommandGroup, printResult, validateInput } from './command';
 import { applyLabelChanges } from './labels';

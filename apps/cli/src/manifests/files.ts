@@ -4,9 +4,9 @@ import { readdir, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { MAX_MANIFEST_TEXT_BYTES, type ManifestFile } from '@quorate/core/manifests/parse';
+import { formatBytes } from '@quorate/core/text/format';
 import { readUserText, toUnreadableError } from '@quorate/kit/user-file';
 import type { Session } from '../session';
-import { formatBytes } from '../view/format';
 
 const MAX_SECRET_BYTES = 2 ** 20;
 const STANDARD_INPUT = '-';

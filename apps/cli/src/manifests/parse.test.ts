@@ -41,7 +41,7 @@ describe('quorate apply before it connects', () => {
     ['an empty secret', 'a: !secret EMPTY', 'the secret EMPTY is missing or empty'],
     ['a number that JSON cannot hold', 'a: [1, .inf]', '<stdin>:1:8: a[1] must be a finite number'],
     ['a circular alias', 'a: &a [*a]', 'is nested too deeply'],
-    ['aliases that expand too far', repeatedAlias, 'expand beyond the limit of 16.0 MiB'],
+    ['aliases that expand too far', repeatedAlias, 'expand beyond the limit of 16 MiB'],
     ['an unknown tag', 'a: !hunter2 b', '<stdin>:1:4: invalid YAML: Unresolved tag'],
     ['an alias of another document', 'a: &hunter2 1\n---\nb: *hunter2', '<stdin>:3:4: invalid YAML: the alias'],
     ['an unquoted secret', 'a: |hunter2', 'invalid YAML'],

@@ -5,8 +5,9 @@ import { isOffSite } from '@quorate/core/cluster-backups/snapshots/off-site-loca
 import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
 import { describeObjectLock } from '@quorate/core/descriptions/object-lock';
 import { formatDuration } from '@quorate/core/text/duration';
+import { formatBytes } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import { formatBytes, formatSeconds, formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';
+import { formatSeconds, formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';
 import { type DisplayOptions, formatKeyValues, formatTable } from './table';
 
 export const formatSnapshots = (snapshots: readonly Snapshot[], nowMs: number, display?: DisplayOptions): string =>

@@ -41,9 +41,9 @@ describe('formatting the contents of a backup', () => {
   it('shows the record kinds, with their sizes once they have been calculated', () => {
     expect(formatRecordKinds({ snapshot, kinds: [kind('events', 2_048), kind('rare', 10, true)] })).toBe(
       [
-        'KIND    RECORDS     SIZE',
-        'events        3  2.0 KiB',
-        'rare          3     10 B  internal',
+        'KIND    RECORDS   SIZE',
+        'events        3  2 KiB',
+        'rare          3   10 B  internal',
         '',
         `${NAME} at revision 12`,
         '',

@@ -2,6 +2,7 @@
  * Formats the records in a cluster backup, and their differences from other data, for `quorate cluster backup browse`, `diff`
  * and `find`.
  */
+
 import type {
   CompareRecordOutput,
   DiffSnapshotOutput,
@@ -13,8 +14,9 @@ import type {
   RecordKind,
   ShowRecordOutput,
 } from '@quorate/core/api/browse';
+import { formatBytes } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import { count, formatBytes } from './format';
+import { count } from './format';
 import { formatKeyValues, formatTable } from './table';
 
 /** Formats a table with the number and size of the records of each kind. */

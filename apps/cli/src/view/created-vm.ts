@@ -1,8 +1,7 @@
 import type { Vm } from '@quorate/core/api/vms';
 import { toBytes } from '@quorate/core/resources/size';
-import { pluralize } from '@quorate/core/text/format';
+import { formatBytes, pluralize } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import { formatBytes } from './format';
 
 /** Formats the result of `quorate vm create`: where the VM is, its size, and how to log in to it. */
 export const formatCreatedVm = (

@@ -29,7 +29,7 @@ describe('formatDatabaseUsage', () => {
   it('shows the quota, the size of each member and the usage by record type', () => {
     expect(formatDatabaseUsage(usage())).toBe(
       [
-        'quota 2.0 GiB; 400 MiB in use on n0, including old revisions',
+        'quota 2 GiB; 400 MiB in use on n0, including old revisions',
         '100 MiB of old revisions and overhead; 200 MiB of free pages; 600 MiB reserved for VMs, backups and membership',
         'estimated to be full in 2 d, based on growth over the last 24 hours',
         '',
@@ -56,6 +56,6 @@ describe('formatDatabaseUsage', () => {
   it('notes incomplete record counts and omits unknown values', () => {
     const text = formatDatabaseUsage(usage({ isComplete: false, inUseBytes: null, fullInMs: null }));
     expect(text).toContain('record counts are incomplete');
-    expect(text.split('\n')[0]).toBe('quota 2.0 GiB');
+    expect(text.split('\n')[0]).toBe('quota 2 GiB');
   });
 });

@@ -1,8 +1,9 @@
 // Formats the text output of `quorate cluster database` and `quorate cluster database --defrag`.
 
 import { BUDGET_TITLES, type DatabaseUsage } from '@quorate/core/api/database';
+import { formatBytes } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import { formatBytes, formatSeconds } from './format';
+import { formatSeconds } from './format';
 import { formatTable } from './table';
 
 /** The age from which the output mentions when the records were counted. */

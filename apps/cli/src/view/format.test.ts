@@ -1,22 +1,11 @@
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import { describe, expect, it } from 'vitest';
-import { count, formatBytes, formatSeconds, formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';
+import { count, formatSeconds, formatTimeAgo, formatTimestamp, formatTimeUntil } from './format';
 import { formatKeyValues, formatTable } from './table';
 
 const NOW = Date.parse('2026-01-02T03:04:05.000Z');
 
 describe('number and time formatting', () => {
-  it.each([
-    [0, '0 B'],
-    [1023, '1023 B'],
-    [1536, '1.5 KiB'],
-    [150 * 1024 * 1024, '150 MiB'],
-    [2 ** 41, '2.0 TiB'],
-    [2 ** 60, '1048576 TiB'],
-  ])('formats %i bytes as %s', (value, text) => {
-    expect(formatBytes(value)).toBe(text);
-  });
-
   it.each([
     [-1, '0 s'],
     [0.4, '0 s'],

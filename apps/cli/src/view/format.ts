@@ -1,19 +1,6 @@
-/** Formats sizes, durations, times and counts for the CLI's text output. */
+/** Formats durations, times and counts for the CLI's text output. */
 
 import { formatTime } from '@quorate/core/text/format';
-
-const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
-
-/** Formats a size with binary units. For example, 1536 becomes "1.5 KiB". */
-export const formatBytes = (sizeBytes: number): string => {
-  let value = sizeBytes;
-  let unit = 0;
-  while (value >= 1024 && unit < UNITS.length - 1) {
-    value /= 1024;
-    unit += 1;
-  }
-  return `${unit === 0 || value >= 100 ? Math.round(value) : value.toFixed(1)} ${UNITS[unit] ?? 'B'}`;
-};
 
 /** Formats a duration with at most two units. For example, 75 seconds become "1 min 15 s". */
 export const formatSeconds = (totalSeconds: number): string => {

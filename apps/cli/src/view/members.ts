@@ -4,8 +4,9 @@ import type { MemberList } from '@quorate/core/api/cluster';
 import type { JoinProgress } from '@quorate/core/cluster/join-saga';
 import type { Member } from '@quorate/core/cluster/member';
 import type { QuorumReport } from '@quorate/core/cluster/reports';
+import { formatBytes } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import { formatBytes, formatSeconds, formatTimeAgo } from './format';
+import { formatSeconds, formatTimeAgo } from './format';
 import { type Column, type DisplayOptions, formatTable } from './table';
 
 /** Formats the member table, followed by the quorum summary. */

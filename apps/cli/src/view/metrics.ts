@@ -3,9 +3,8 @@
 import type { TrendsOutput } from '@quorate/core/api/diagnostics';
 import { TREND_METRICS } from '@quorate/core/health/trend-metrics';
 import { formatDuration } from '@quorate/core/text/duration';
-import { formatTime } from '@quorate/core/text/format';
+import { formatBytes, formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import { formatBytes } from './format';
 import { formatTable } from './table';
 
 const BARS = '▁▂▃▄▅▆▇█';

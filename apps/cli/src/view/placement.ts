@@ -1,4 +1,5 @@
 /** Formats the output of `vm show --placement`, `host maintenance --vms-only`, `cluster rebalance` and `cluster simulate`. */
+
 import {
   describeBalancing,
   type ExplainVmOutput,
@@ -6,9 +7,9 @@ import {
   type PlanRebalanceOutput,
 } from '@quorate/core/api/placement';
 import type { NodeFailure, VmFailureOutcome } from '@quorate/core/placement/placement-reports';
+import { formatBytes } from '@quorate/core/text/format';
 import type { PlannedMigration } from '@quorate/core/vms/downtime';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import { formatBytes } from './format';
 import { type DisplayOptions, formatTable } from './table';
 
 /** Formats each node with its verdict, and its reasons on the lines below. */

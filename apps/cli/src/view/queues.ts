@@ -3,8 +3,8 @@
 import type { Queue } from '@quorate/core/api/jobs';
 import { JOB_PHASES } from '@quorate/core/jobs/phase';
 import { formatDuration } from '@quorate/core/text/duration';
-import { formatTime } from '@quorate/core/text/format';
-import { count, formatBytes } from './format';
+import { formatBytes, formatTime } from '@quorate/core/text/format';
+import { count } from './format';
 import { formatKeyValues, formatTable } from './table';
 
 /** Formats a table with each queue's state, job counts by phase and concurrency limits. */

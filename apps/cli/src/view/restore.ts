@@ -16,11 +16,10 @@ import {
   formatChangeLines,
   listReviewWarnings,
 } from '@quorate/core/cluster-restore/restore/review-text';
-import { formatTime } from '@quorate/core/text/format';
+import { formatBytes, formatTime } from '@quorate/core/text/format';
 import { formatChecks } from '@quorate/kit/terminal/check-text';
 import { restorePhaseText } from '@quorate/kit/terminal/phase-text';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import { formatBytes } from './format';
 import { formatKeyValues, formatTable } from './table';
 
 /** Formats a restore plan: its checks, its changes, the record counts, and the consequences. */

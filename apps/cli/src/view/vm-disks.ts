@@ -9,7 +9,7 @@ import {
   type ListedDisk,
   listVmDisks,
 } from '@quorate/core/descriptions/vm-disks';
-import { formatBytes } from './format';
+import { formatBytes } from '@quorate/core/text/format';
 import { type DisplayOptions, formatTable } from './table';
 
 export const formatVmDisks = (vm: Vm, display: DisplayOptions): string =>

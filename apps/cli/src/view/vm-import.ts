@@ -1,7 +1,7 @@
 import type { VmImportPlan } from '@quorate/core/api/vm-import';
 import { describeDiskHardware } from '@quorate/core/descriptions/vm-disks';
+import { formatBytes } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
-import { formatBytes } from './format';
 import { formatKeyValues } from './table';
 
 const formatList = (title: string, entries: readonly string[]): string =>

@@ -4,7 +4,7 @@ import type { ListVmsInput, ListVmsOutput, Vm } from '@quorate/core/api/vms';
 import { describeIsolationRemedy } from '@quorate/core/networks/isolation';
 import { toBytes } from '@quorate/core/resources/size';
 import { FENCING_TEXTS } from '@quorate/core/storage/fencing';
-import { formatTime } from '@quorate/core/text/format';
+import { formatBytes, formatTime } from '@quorate/core/text/format';
 import { describeRestore } from '@quorate/core/vm-backups/instant-restore';
 import { listNicAddresses } from '@quorate/core/vms/guest-addresses';
 import { describeImportResult } from '@quorate/core/vms/import-confirmation';
@@ -15,7 +15,7 @@ import { findRestartProblem, findUnmetSpec } from '@quorate/core/vms/unmet-spec'
 import { formatVmSetting, getVmSettings, VM_SETTING_ENTRIES } from '@quorate/core/vms/vm-settings';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Terminal } from '../terminal';
-import { formatBytes, formatSeconds, formatTimeAgo } from './format';
+import { formatSeconds, formatTimeAgo } from './format';
 import { getLabelLines, LABELS_COLUMN, NAME_COLUMN } from './labels';
 import { type DisplayOptions, formatKeyValues, formatTable } from './table';
 import { getStorageLines } from './vm-disks';

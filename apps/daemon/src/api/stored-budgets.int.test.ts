@@ -4,6 +4,7 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { projectKind } from '@quorate/core/api/projects';
 import { securityGroupKind } from '@quorate/core/api/security-groups';
 import type { BudgetOverrides } from '@quorate/core/projects/budgets';
+import { HOUR_MS } from '@quorate/core/units';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { createEventId } from '@quorate/kit/ids';
@@ -24,7 +25,6 @@ import { appRouter } from './router';
 import { actor } from './testing/actor';
 import { createRecordingReplica } from './testing/recording-replica';
 
-const HOUR_MS = 3_600_000;
 const createCaller = t.createCallerFactory(appRouter);
 const developer = (name: string, project = 'shop') =>
   actor({ name, id: name, role: 'member', projectRoles: { [project]: 'developer' }, budgetOwner: name });

@@ -29,6 +29,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { isJobFinished } from '@quorate/core/jobs/phase';
 import { parseInvitation } from '@quorate/core/join/invitation';
 import { toSize } from '@quorate/core/resources/size';
+import { MIB } from '@quorate/core/units';
 import { mustPauseToMigrate } from '@quorate/core/vms/guest-memory';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { systemClock } from '@quorate/kit/clock';
@@ -50,7 +51,6 @@ import * as z from 'zod';
 import { createApiHelpers, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
-const MIB = 2 ** 20;
 const WRITER_BYTES = 256 * MIB;
 const CAN_MOUNT = spawnSync('unshare', ['--mount', 'true']).status === 0;
 const MigrationSchema = z.object({

@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { killQemusUnder } from '@quorate/agent/testing/test-node';
+import { HOUR_MS } from '@quorate/core/units';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { installedQemu } from '@quorate/qemu/testing/installed';
 import { Registry } from 'prom-client';
@@ -19,7 +20,6 @@ import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-hel
 import { createLocalReplica } from './testing/local-replica';
 
 const RULES = join(import.meta.dirname, '../../../../deploy/monitoring/alerts.yml');
-const HOUR_MS = 3_600_000;
 
 const promtool = (args: readonly string[], input = '') => {
   const { status, stdout, stderr } = spawnSync('promtool', args, {

@@ -19,6 +19,7 @@ import { poolKind } from '@quorate/core/api/pools';
 import { ConfigSchema } from '@quorate/core/config/schema';
 import { describeDiskState, listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { parseInvitation } from '@quorate/core/join/invitation';
+import { MIB } from '@quorate/core/units';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { systemClock } from '@quorate/kit/clock';
 import { createCloser } from '@quorate/kit/closer';
@@ -32,7 +33,6 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { createApiHelpers, POLL_OPTIONS, toCreateInput } from './testing/api-helpers';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
-const MIB = 2 ** 20;
 const NODE = { enabled: true, accel: 'tcg' };
 const WEB = { name: 'web' };
 const VM = { memory: '16MiB', node: 'r0', nics: [], smbiosUuid: '0f8fad5b-d9cb-469f-a165-70867728950e' };

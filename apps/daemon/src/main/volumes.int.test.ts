@@ -1,4 +1,5 @@
 /** Tests the agents' storage pools through the node protocol, with real directories, real mounts and QEMU's tools. */
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import {
@@ -21,6 +22,7 @@ import { createPoolService } from '@quorate/agent/pools/service';
 import { linkInMemory } from '@quorate/agent/testing/link-in-memory';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { poolCalls, VOLUMES_PER_PAGE, volumeCalls } from '@quorate/core/storage/pool-calls';
+import { MIB } from '@quorate/core/units';
 import type { PoolLocation, Volume } from '@quorate/core/vms/vm';
 import { systemClock } from '@quorate/kit/clock';
 import { canChangeUser, readGuestUsers } from '@quorate/qemu/guest-users';
@@ -32,7 +34,6 @@ import { listVolumesOnNode } from '../modules/storage/pools/list-volumes';
 import { probePool } from '../modules/storage/pools/probe';
 import { transferVolume, writeVolume } from '../modules/storage/pools/volume-transfer';
 
-const MIB = 2 ** 20;
 const BASE = 'image-base@0123456789abcdef.raw';
 const { signal } = new AbortController();
 const run = { signal, progress: () => undefined };

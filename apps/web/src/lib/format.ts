@@ -2,14 +2,12 @@
  * Pure functions that format numbers, times and names as English text. The output does not depend on the browser's
  * locale, so all users of a cluster see the same text.
  */
+
 import { capitalize, formatBytes } from '@quorate/core/text/format';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '@quorate/core/units';
 import type { TimeZone } from './time-zone';
 
 export { capitalize, formatBytes };
-
-const MINUTE_MS = 60_000;
-const HOUR_MS = 3_600_000;
-const DAY_MS = 86_400_000;
 
 /**
  * Groups digits with a narrow no-break space: 1234567 → "1 234 567". Also accepts a string, because Raft indexes can

@@ -1,5 +1,7 @@
 /** Failure scenarios in which a host's clock is wrong at boot, jumps suddenly, or is corrected late by NTP. */
+
 import path from 'node:path';
+import { HOUR_MS } from '@quorate/core/units';
 import { createHostClock, type HostClock, hasHostClocks } from '../../harness/host-clock';
 import type { Replica } from '../../harness/replica';
 import { expectSuccess } from '../../harness/run-command';
@@ -8,7 +10,6 @@ import { defineClusterTopic } from '../cluster-topic';
 import type { ScenarioContext } from '../scenario-context';
 
 const WAIT = { timeoutMs: 60_000 };
-const HOUR_MS = 3_600_000;
 
 /** Restarts a replica with an adjustable fake clock. `offset` is a libfaketime offset such as "+3h". */
 const restartWithClock = async (replica: Replica, offset: string): Promise<HostClock> => {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { AcmeSettingsSchema } from '../api/acme';
+import { DAY_MS } from '../units';
 import { type AcmeStateRecord, EMPTY_ACME_STATE, getRetryDelayMs, planNextOrderMs } from './records';
 
-const DAY_MS = 86_400_000;
 const input = { domains: ['a.example.net', 'b.example.net'], acceptTerms: true };
 const settings = AcmeSettingsSchema.parse(input);
 const issuedAt = (orderedAtMs: number, fields: object = {}): AcmeStateRecord => ({

@@ -1,8 +1,9 @@
 /** The stored records of the ACME certificate, and the rules for when the cluster orders one. */
+
 import * as z from 'zod';
 import { type AcmeSettings, AcmeSettingsSchema } from '../api/acme';
+import { MINUTE_MS } from '../units';
 
-const MINUTE_MS = 60_000;
 /** These delays allow four attempts in the first hour. Let's Encrypt allows five failed validations per hour. */
 const RETRY_MS = { first: 5 * MINUTE_MS, max: 6 * 60 * MINUTE_MS };
 /** Keeps a CA that wants every new certificate renewed from causing more than five orders per week. */

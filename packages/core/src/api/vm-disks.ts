@@ -1,5 +1,7 @@
 /** API schemas for the disks of a VM. A disk is identified by its slot, which never changes. */
+
 import * as z from 'zod';
+import { MIB } from '../units';
 import {
   ComputeNameSchema,
   DiskBusSchema,
@@ -12,8 +14,6 @@ import {
   WwnSchema,
 } from '../vms/vm';
 import { CONSENT_FIELD } from './consequences';
-
-const MIB = 2 ** 20;
 
 /** The size of a disk in bytes, from 1 MiB to 64 TiB. */
 export const DiskBytesSchema = z

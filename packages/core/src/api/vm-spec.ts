@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { sizeSchema } from '../resources/size';
 import { UnicastMacSchema } from '../text/mac-address';
+import { MIB } from '../units';
 import { AllowedAddressesSchema } from '../vms/allowed-addresses';
 import { ForwardSchema } from '../vms/forward';
 import { MAX_VM_DEVICES } from '../vms/passthrough';
@@ -23,7 +24,6 @@ import { VM_SETTING_FIELDS } from '../vms/vm-settings';
 import { CloudInitSchema, SetCloudInitInputSchema } from './cloud-init';
 import { DiskBytesSchema, DiskRequestSchema, VmDiskInputSchema } from './vm-disks';
 
-const MIB = 2 ** 20;
 export const VmMemoryBytesSchema = z
   .number()
   .int()

@@ -1,5 +1,7 @@
 /** The official cloud images that every cluster knows. Each catalog follows the layout of its publisher's server. */
+
 import type { CatalogArch, CatalogEntry, CatalogSource } from '../api/image-catalogs';
+import { GIB } from '../units';
 
 /** A catalog without the state of its downloads. `url` ends with a slash. */
 export type CatalogDefinition = {
@@ -8,7 +10,6 @@ export type CatalogDefinition = {
   readonly images: readonly CatalogEntry[];
 };
 
-const GIB = 2 ** 30;
 const DEBIAN_ARCH = { x86_64: 'amd64', aarch64: 'arm64' } as const;
 
 const forEachArch = (getSource: (arch: CatalogArch) => CatalogSource): CatalogEntry['sources'] => ({

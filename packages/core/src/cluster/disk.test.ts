@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { MIB } from '../units';
 import { type Disk, evaluateDisk } from './disk';
 
-const MIB = 1_048_576;
 const disk = (overrides: Partial<Disk>): Disk => ({
   ...{
     use: 'data',

@@ -1,5 +1,7 @@
 /** The usage of the disks that a replica needs, and the thresholds at which the disk health checks fail. */
+
 import * as z from 'zod';
+import { MIB } from '../units';
 
 /**
  * `data` is the disk that etcd and quorated write to. `backups` is the disk of the backup directory, if it is a
@@ -23,7 +25,6 @@ export const DiskSchema = z.object({
 });
 export type Disk = z.output<typeof DiskSchema>;
 
-const MIB = 1_048_576;
 /** etcd allocates 64 MiB at once for its next WAL file, and up to 16 MiB to grow its database. */
 const CRITICAL_BYTES = 128 * MIB;
 const WARN_BYTES = 256 * MIB;

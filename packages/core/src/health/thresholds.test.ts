@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest';
+import { GIB } from '../units';
 import { evaluatePoolSpace } from './thresholds';
-
-const GIB = 2 ** 30;
 
 it.each([
   [10, 100, 'fine'],

@@ -1,4 +1,5 @@
 // The thresholds of health checks that the dashboard or the daemon also needs. The others are next to their checks.
+import { GIB } from '../units';
 
 /**
  * Quorate renews a certificate after two thirds of its lifetime (one year by default). If it is this close to expiring,
@@ -17,7 +18,6 @@ export const RESTORE_OVERDUE_MS = 900_000;
 /** A scheduled backup has this long to wait in the queue and to finish. */
 export const VM_BACKUP_GRACE_MS = 6 * 3_600_000;
 
-const GIB = 2 ** 30;
 /** The limits in bytes keep a very large pool from failing the check while it still has ample space. */
 const NEARLY_FULL = { freeRatio: 0.1, maxBytes: 100 * GIB };
 const FULL = { freeRatio: 0.02, maxBytes: 2 * GIB };

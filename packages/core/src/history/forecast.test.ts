@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { GIB } from '../units';
 import { describeForecast, forecastFull } from './forecast';
 
-const GIB = 2 ** 30;
 const HOURS = 14 * 24;
 
 /** `getUsedGib` receives the number of days since the start of a history of 14 days. */

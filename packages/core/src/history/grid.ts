@@ -1,8 +1,9 @@
 /** The resolutions of the metrics history, and the choice of one for a query. */
+
 import type { HistoryRange } from '../api/history';
 import { HISTORY_DAYS } from '../api/history-metrics';
+import { MINUTE_MS } from '../units';
 
-export const MINUTE_MS = 60_000;
 const DAY_MINUTES = 1_440;
 
 /**

@@ -1,14 +1,15 @@
 /** Decides when a silent host is power-cycled through its BMC. See DESIGN.md in the daemon's `hosts/fencing`. */
+
 import { isUp, type Member } from '../cluster/member';
 import { votesNeeded } from '../cluster/quorum';
 import type { ProbingNode } from '../nodes/network-faults';
 import { isTrustedNode } from '../nodes/node-trust';
+import { HOUR_MS } from '../units';
 
 export const FENCING_KIND = 'host.fence';
 const SILENCE_MS = 300_000;
 /** After a longer time between two observations, the host may have been rebooted in between. */
 const MAX_GAP_MS = 120_000;
-const HOUR_MS = 3_600_000;
 /** More hung hosts have a common cause. The engine keeps more ended operations than this, so none is overlooked. */
 const MAX_CYCLES_PER_HOUR = 3;
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { HOUR_MS } from '../units';
 import {
   DEFAULT_QUEUE_RETENTION,
   type HistoryList,
@@ -10,7 +11,6 @@ import {
 
 const NOW = 1_000_000_000_000;
 const OLD = NOW - MIN_HISTORY_AGE_MS;
-const HOUR_MS = 3_600_000;
 const SPACE = { budgetBytes: 1_000, excessBytes: 0 };
 const list = (queueId: string, overrides: Partial<HistoryList> = {}): HistoryList => ({
   queueId,

@@ -2,6 +2,7 @@
  * Pure rules that decide which finished jobs are evicted: by the retention of their queue, and by the byte budget of
  * the job history. The primary worker applies them.
  */
+import { DAY_MS } from '../units';
 import type { FinishedJobRecord, QueueRecord } from './job-record';
 
 /** `failed` includes canceled jobs. */
@@ -11,7 +12,6 @@ export const getHistoryGroup = (phase: FinishedJobRecord['phase']): HistoryGroup
   phase === 'succeeded' ? phase : 'failed';
 
 export type QueueRetention = NonNullable<QueueRecord['retention']>;
-const DAY_MS = 24 * 3_600_000;
 export const DEFAULT_QUEUE_RETENTION: QueueRetention = {
   succeeded: { ageMs: 7 * DAY_MS, count: null },
   failed: { ageMs: 30 * DAY_MS, count: null },

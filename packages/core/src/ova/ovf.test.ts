@@ -1,9 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { GIB, MIB } from '../units';
 import { parseOvf } from './ovf';
 import { buildItem, buildOvf } from './testing/ovf-fixtures';
-
-const MIB = 2 ** 20;
-const GIB = 2 ** 30;
 
 const VIRTUALBOX = `<Envelope ovf:version="2.0">
 <References><File ovf:href="win-disk001.vmdk" ovf:id="file1"/></References>

@@ -5,6 +5,7 @@
 
 import { type ExportedHardware, MAX_SOURCE_NICS } from '../api/vm-import';
 import { step } from '../steps/advice';
+import { MIB } from '../units';
 import {
   sortNics,
   toBoundedList,
@@ -51,7 +52,6 @@ type OvfSystem = {
 
 /** The size limit of a descriptor. Large descriptors consist mostly of license texts and translations. */
 export const MAX_DESCRIPTOR_BYTES = 2 ** 20;
-const MIB = 2 ** 20;
 // terminology-ignore: VirtualBox names the element.
 const VIRTUALBOX_SECTION = 'machine';
 /** From this hardware version on, a guest of VMware reads the first three groups of its UUID in reverse byte order. */

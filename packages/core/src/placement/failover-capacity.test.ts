@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
+import { GIB } from '../units';
 import { createFailoverEstimator } from './failover-capacity';
-import { buildCluster, buildNode, buildVm, GIB } from './testing/placement-cluster';
+import { buildCluster, buildNode, buildVm } from './testing/placement-cluster';
 
 /** Builds nodes with this much allocatable memory, in GiB. */
 const buildNodes = (sizes: Record<string, number>) =>

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
+import { GIB } from '../units';
 import { simulateNodeFailure } from './node-failure';
-import { buildCluster, buildNode, buildVm, GIB } from './testing/placement-cluster';
+import { buildCluster, buildNode, buildVm } from './testing/placement-cluster';
 
 it('restarts HA VMs in start order until the remaining nodes are full, and leaves other VMs stopped', () => {
   const cluster = buildCluster([buildNode('n1'), buildNode('n2')], {

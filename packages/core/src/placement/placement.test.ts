@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { DEFAULT_NETWORK } from '../networks/network';
+import { GIB } from '../units';
 import { NetworkConfigSchema, type VmSpec } from '../vms/vm';
 import type { PlacementVm } from './cluster-load';
 import {
@@ -12,7 +13,7 @@ import {
   requireSizeFits,
   toPlacementError,
 } from './placement';
-import { buildCluster, buildNode, buildVm, GIB } from './testing/placement-cluster';
+import { buildCluster, buildNode, buildVm } from './testing/placement-cluster';
 
 const web = buildVm('web');
 const n1 = buildNode('n1');

@@ -12,6 +12,7 @@ import { isTrustedNode, type NodeTrust } from '../nodes/node-trust';
 import type { Labels } from '../resources/metadata';
 import { advice, step, type Wording } from '../steps/advice';
 import { compareNatural } from '../text/natural-order';
+import { MIB } from '../units';
 import { hasAntiAffinity } from '../vms/placement-rules';
 import { getOwnedVolumes, type NetworkConfig, type PoolLocation, type VmSpec } from '../vms/vm';
 import { getInsertedIsos } from '../vms/vm-disks';
@@ -82,7 +83,6 @@ const KVM_PROBLEMS = {
   emulated: { rank: 1, description: 'emulates VMs without KVM' },
   failed: { rank: 2, description: 'has failed its KVM test' },
 };
-const MIB = 2 ** 20;
 /** The memory reserved for the host, Quorate and etcd. A small host reserves a quarter of its memory instead. */
 const HOST_RESERVED_BYTES = 512 * MIB;
 /**

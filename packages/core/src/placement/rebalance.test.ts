@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
+import { GIB } from '../units';
 import { type MeasuredLoad, type NodeUsage, summarizeUsage } from './measured-load';
 import type { PlacementCluster } from './placement';
 import { planRebalance, type Relief } from './rebalance';
-import { buildCluster, buildNode, buildVm, GIB } from './testing/placement-cluster';
+import { buildCluster, buildNode, buildVm } from './testing/placement-cluster';
 
 const nodes = ['n1', 'n2', 'n3'].map((name) => buildNode(name));
 const sixVms = (options: Parameters<typeof buildVm>[2] = {}) => [...'abcdef'].map((name) => buildVm(name, 1, options));

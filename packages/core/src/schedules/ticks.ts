@@ -13,8 +13,10 @@
  * Every search is bounded, because it runs on the main thread for a caller's expression. Only this file may use the cron
  * library.
  */
+
 import { Cron, CronPattern } from 'croner';
 import { AppError } from '../errors/app-error';
+import { DAY_MS } from '../units';
 import { toStandardCron } from './cron-dialects';
 import { createOffsetReader } from './time-zone';
 
@@ -33,7 +35,6 @@ export type Ticks = {
 export const INTERVAL_MIN_MS = 1_000;
 /** The weekdays of the calendar usually repeat after 28 years. */
 const SEARCH_YEARS = 30;
-const DAY_MS = 86_400_000;
 const SEARCH_MS = SEARCH_YEARS * 366 * DAY_MS;
 const CRON_OPTIONS = { mode: '5-or-6-parts', fixedTimeRule: 'no-wildcard' } as const;
 

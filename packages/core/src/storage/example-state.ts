@@ -1,6 +1,5 @@
+import { GIB } from '../units';
 import { type CephState, DEFAULT_RATIOS, type Osd } from './ceph';
-
-const GIB = 2 ** 30;
 
 /** Builds a working disk of 1,000 GiB that is 10% full, for tests. */
 export const exampleOsd = (id: number, host: string, changes: Partial<Osd> = {}): Osd => ({

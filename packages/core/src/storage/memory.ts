@@ -1,5 +1,6 @@
 /** Sizes the memory of Ceph's daemons on a host that also runs VMs. */
-const GIB = 2 ** 30;
+import { GIB } from '../units';
+
 /** Ceph's default for `osd_memory_target`, and the smallest value that Quorate uses. Ceph rejects less than 896 MiB. */
 const MAX_OSD_TARGET_BYTES = 4 * GIB;
 const MIN_OSD_TARGET_BYTES = GIB;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { GIB } from '../units';
 import type { CephPreflight } from './ceph';
 import { exampleCephState, exampleOsd } from './example-state';
 import { evaluatePreflight, type PreflightHost, type PreflightView } from './preflight';
 
-const GIB = 2 ** 30;
 type Changes = Partial<CephPreflight> & Partial<PreflightHost>;
 
 const link = (address: string, speedMbps: number | null = 10_000) => ({ address, prefixLength: 24, speedMbps });

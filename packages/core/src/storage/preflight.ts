@@ -5,6 +5,7 @@ import { type Check, type CheckResult, failed, passed, warning } from '../plans/
 import { advice, step } from '../steps/advice';
 import { formatBytes, formatElapsed, pluralize } from '../text/format';
 import { cidrContains } from '../text/ip-ranges';
+import { GIB } from '../units';
 import { computeCapacity, type HostDisk, sumByHost } from './capacity';
 import { type CephPreflight, type CephState, COPIES, DEFAULT_RATIOS } from './ceph';
 import { getReservedMemory } from './memory';
@@ -42,7 +43,6 @@ export type PreflightView = {
 type CheckId = 'hosts' | 'disks' | 'memory' | 'clock' | 'network' | 'latency' | 'packages';
 type RespondingHost = PreflightHost & { readonly preflight: CephPreflight };
 
-const GIB = 2 ** 30;
 const OLDEST_MAJOR_VERSION = 16;
 /** What a host needs for its system and for Quorate. */
 const SYSTEM_MEMORY_BYTES = GIB;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
+import { GIB } from '../units';
 import { type CephMembership, type CephState, DEFAULT_RATIOS, type Osd } from './ceph';
 import { listDaemonAddresses, planStorageChanges, type ReconcileView } from './reconcile';
 import { findHostRemovalRisk, findRemovalRisk } from './removal';
 
-const GIB = 2 ** 30;
 const THREE = ['n1', 'n2', 'n3'];
 const FOUR = [...THREE, 'n4'];
 

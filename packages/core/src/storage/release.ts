@@ -1,6 +1,7 @@
 /** Says whether the Ceph project still supports the release that the hosts run. */
 
 import { compareNatural } from '../text/natural-order';
+import { DAY_MS } from '../units';
 import type { CephRelease } from './schemas';
 
 /** The Ceph project has archived this major version and all earlier ones. Source: https://docs.ceph.com/en/latest/releases/. */
@@ -13,7 +14,6 @@ const ESTIMATED_END_OF_LIFE: Readonly<Record<number, string>> = {
 };
 /** The first versions with the fix for CVE-2025-30156. No archived release has the fix. Source: their release notes. */
 const CEPHX_FIXED_IN: Readonly<Record<number, string>> = { 19: '19.2.6', 20: '20.2.4' };
-const DAY_MS = 86_400_000;
 
 /** Returns 18 for "18.2.7". */
 export const getMajorVersion = (version: string): number => Number.parseInt(version, 10);

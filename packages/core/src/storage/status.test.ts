@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import { evaluatePublished } from '../health/evaluate';
+import { GIB } from '../units';
 import { type CephState, RELEASED_RATIOS } from './ceph';
 import { exampleCephState, exampleOsd } from './example-state';
 import { describeCeph, findStorageProblems, markStale, markStalled, NO_STORAGE_PROBLEMS } from './status';
 
-const GIB = 2 ** 30;
 const HOSTS = ['n1', 'n2', 'n3'];
 const toView = (state: CephState | null, acknowledged: string | null = null) => ({
   state,

@@ -2,12 +2,10 @@
  * Parses the durations of jobs and schedules. They accept more spellings than `duration.ts`, because applications that
  * come from other job queues already use those spellings.
  */
-import * as z from 'zod';
 
-const SECOND_MS = 1_000;
-const MINUTE_MS = 60 * SECOND_MS;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
+import * as z from 'zod';
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from '../units';
+
 /** About 100 years, so that every due time is a valid date. */
 const MAX_DURATION_MS = 36_500 * DAY_MS;
 const MAX_TEXT_LENGTH = 100;

@@ -2,7 +2,9 @@
  * Describes a libvirt domain from the output of `virsh dumpxml` or virt-v2v. Source:
  * https://libvirt.org/formatdomain.html
  */
+
 import type { ExportedHardware } from '../api/vm-import';
+import { MIB } from '../units';
 import { getLocation, type LibvirtPart, readLibvirtDevices } from './libvirt-devices';
 import {
   CLOCK_OFFSET_NOTE,
@@ -31,7 +33,6 @@ import {
 export type LibvirtDomain = { readonly hardware: ExportedHardware; readonly parts: readonly LibvirtPart[] };
 
 export const MAX_DOMAIN_XML_LENGTH = 2 ** 20;
-const MIB = 2 ** 20;
 const ANY = /^/;
 /** Where the system instance of libvirt keeps the state of each domain's TPM. */
 const SWTPM_DIR = '/var/lib/libvirt/swtpm';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { ExportedHardwareSchema } from '../api/vm-import';
+import { MIB } from '../units';
 import { describeVma } from './proxmox';
 
-const MIB = 2 ** 20;
 const DISK = 'scsi0: local-lvm:vm-100-disk-0,size=32G\n';
 
 const read = (config: string, drives = ['scsi0'], files = {}) =>

@@ -1,7 +1,6 @@
 import { expect, it } from 'vitest';
+import { GIB } from '../units';
 import { bootMemoryBytes, mustPauseToMigrate, possibleMemorySizes, withoutPadding } from './guest-memory';
-
-const GIB = 2 ** 30;
 
 it.each([
   ['tcg', '7.2.22', GIB + 8_192],

@@ -11,12 +11,12 @@ import { AppError } from '../errors/app-error';
 import { advice, step } from '../steps/advice';
 import { pluralize } from '../text/format';
 import { compareNatural } from '../text/natural-order';
+import { MIB } from '../units';
 import type { SnapshotMemory, VmSpec } from './vm';
 
 /** A node's QEMU. `version` is QEMU's version, for example "7.2.22". */
 type Emulator = { readonly accel: 'kvm' | 'tcg'; readonly version: string };
 
-const MIB = 2 ** 20;
 const FIRST_FIXED_VERSION = '9.0.0';
 const FAST_PATH_ALIGNMENT_BYTES = 64 * 4_096;
 /** QEMU rounds the memory size up to a multiple of 8 KiB, so this is the smallest possible padding. */

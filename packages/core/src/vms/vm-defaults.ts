@@ -1,11 +1,10 @@
 /** The default size of a new VM, which the API applies and the dashboard shows in its form. */
+import { GIB, MIB } from '../units';
 import type { ImageDefaults } from './image';
 
 /** The guest's user if neither the request nor the image names one. Ubuntu cannot create a user named "admin". */
 export const FALLBACK_USER = 'quorate';
 
-const MIB = 2 ** 20;
-const GIB = 2 ** 30;
 /** An image of at least this size is taken to contain a general-purpose operating system. */
 const FULL_SYSTEM_BYTES = 64 * MIB;
 

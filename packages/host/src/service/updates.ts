@@ -1,4 +1,5 @@
 /** Lists and installs the updates of the operating system, and releases of Quorate, with apt. */
+
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { version as readKernelBuild, release } from 'node:os';
@@ -13,6 +14,7 @@ import {
   type UpdateRequest,
   type UpdateRun,
 } from '@quorate/core/hosts/updates';
+import { HOUR_MS } from '@quorate/core/units';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { runLoop } from '@quorate/kit/loop';
 import { createMutex } from '@quorate/kit/mutex';
@@ -34,7 +36,6 @@ const ABSENT_PACKAGE = /^(not-installed|config-files) /;
 const QUORATE_PACKAGE = new RegExp(`^(${QUORATE_PACKAGES.join('|')})$`);
 const CEPH_CLIENT_PACKAGES = ['ceph-common', 'qemu-block-extra'];
 export const CEPH_PACKAGES = [...CEPH_CLIENT_PACKAGES, 'ceph-mgr', 'ceph-mon', 'ceph-osd', 'nftables', 'python3-rados'];
-const HOUR_MS = 3_600_000;
 const REFRESH_AFTER_MS = 24 * HOUR_MS;
 const STALE_AFTER_DAYS = 3;
 const KEEP_LOGS_MS = 90 * 24 * HOUR_MS;

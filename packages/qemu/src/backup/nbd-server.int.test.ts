@@ -5,6 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { MIB } from '@quorate/core/units';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { connectSocket } from '../sockets';
 import { installedQemu } from '../testing/installed';
@@ -12,7 +13,6 @@ import { connectNbd, openNbdClient } from './nbd-client';
 import { COMMAND, FIXED_NEWSTYLE, MAGIC, OPTION, uint32, withLength } from './nbd-protocol';
 import { type NbdExport, startNbdServer } from './nbd-server';
 
-const MIB = 2 ** 20;
 const NAME = 'disk0.raw';
 const run = promisify(execFile);
 

@@ -12,6 +12,7 @@
  */
 
 import { dirname } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { withTimeout } from '@quorate/kit/abort';
 import { stat, truncate } from '@quorate/kit/isolated-fs';
 import * as z from 'zod';
@@ -35,7 +36,6 @@ const RELEASE_TIMEOUT_MS = 30_000;
  */
 const CLUSTER_BYTES = 256 * 1_024;
 const SECTOR_BYTES = 512;
-const MIB = 2 ** 20;
 const BlocksSchema = z.array(
   z.object({ qdev: z.string().optional(), inserted: z.object({ 'node-name': z.string() }).optional() }),
 );

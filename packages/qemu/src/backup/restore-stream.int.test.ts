@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { createLatch, raceAbort } from '@quorate/kit/abort';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { FILES } from '../arguments';
@@ -16,7 +17,6 @@ import { startExportServer } from './export-server';
 import { startNbdServer } from './nbd-server';
 import { flushDisk, isIoError, releaseStream, streamDisk, withOfflineNode } from './restore-stream';
 
-const MIB = 2 ** 20;
 const SIZE_BYTES = 16 * MIB;
 const DATA_BYTES = 4 * MIB;
 const { signal } = new AbortController();

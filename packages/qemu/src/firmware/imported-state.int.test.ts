@@ -1,10 +1,12 @@
 // Imports the state that real OVMF and real swtpm have written, and reads it back with them.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { hasOvmf, hasSwtpm, runTpm } from '../testing/firmware';
 import { createTestLauncher, installedQemu, TEST_SEARCH_PATH } from '../testing/installed';
@@ -13,7 +15,6 @@ import { convertImportedFirmware } from './imported-state';
 import { canLoadSwtpmState, requireSwtpm } from './swtpm';
 import { listUefiVariables, withSecureBoot } from './variable-store';
 
-const MIB = 2 ** 20;
 const X86 = { arch: 'x86_64', secureBoot: false } as const;
 const EXTENDED = { tags: ['extended'], timeout: 300_000 };
 const GUID = '-guid 7c1f5a52-3d0e-4b7a-9c41-52b6e0a8d913';

@@ -1,8 +1,10 @@
 /** Creates temporary repositories and disks in memory for the tests of this package. */
+
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import { systemClock } from '@quorate/kit/clock';
 import { onTestFinished } from 'vitest';
 import { createDirectoryBackend } from '../directory-backend';
@@ -11,8 +13,6 @@ import { openSnapshotReader } from '../snapshot-reader';
 import type { DiskSource } from '../snapshot-writer';
 import type { SnapshotReference } from '../snapshots';
 import { writeSnapshot } from '../write-snapshot';
-
-export const MIB = 2 ** 20;
 
 /** Creates the directories of a repository that is not initialized. They are removed when the test finishes. */
 export const createTestLocation = async () => {

@@ -2,6 +2,7 @@
  * Reads real file systems with the libguestfs appliance. The appliance also creates them, on disks that held other data
  * before, and is killed while they are mounted. Their journals must therefore be replayed.
  */
+
 import { execFileSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -10,6 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { AppError } from '@quorate/core/errors/app-error';
+import { MIB } from '@quorate/core/units';
 import { fileRestoreCalls } from '@quorate/core/vm-backups/file-restore-calls';
 import { testPath } from '@quorate/etcd/testing/etcd-binary';
 import { DIRECT } from '@quorate/kit/proxy-settings';
@@ -23,7 +25,6 @@ import { linkInMemory } from '../../testing/link-in-memory';
 import { findQemusUnder, killQemusUnder, signal } from '../../testing/test-node';
 import { registerFileRestore } from './service';
 
-const MIB = 2 ** 20;
 /** The slots have a gap, because names must follow the slots and not the order of the disks. */
 const DISKS = [
   { name: 'disk0.raw', sizeBytes: 800 * MIB },

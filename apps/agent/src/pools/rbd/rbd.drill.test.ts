@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { poolCalls, volumeCalls } from '@quorate/core/storage/pool-calls';
 import { cephDaemonsCall, cephRecoveryCall, testRbdPoolCall } from '@quorate/core/storage/rbd';
+import { MIB } from '@quorate/core/units';
 import { arbiterCalls } from '@quorate/core/vms/arbiter';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { hasCeph, startTestCeph, type TestCeph } from '@quorate/qemu/testing/ceph';
@@ -11,7 +12,6 @@ import { testRestores } from '../../testing/restore-suite';
 import { createCephTools } from './ceph-tools';
 import type { CephLogin } from './connections';
 
-const MIB = 2 ** 20;
 const POLL = { timeout: 90_000, interval: 2_000 };
 /** The type 2, a creation time, the length 32, and the secret. */
 const AES256K_KEY = Buffer.from(`0200${'01'.repeat(8)}2000${'07'.repeat(32)}`, 'hex').toString('base64');

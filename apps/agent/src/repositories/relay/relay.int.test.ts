@@ -1,8 +1,10 @@
 // Tests what an untrusted node can and cannot do through the relay of a trusted host.
+
 import { randomBytes } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
+import { MIB } from '@quorate/core/units';
 import { type BackupAccess, type RelayTask, repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import { CONFIG_FILE } from '@quorate/restic/backend';
 import { createRestBackend } from '@quorate/restic/rest-backend';
@@ -13,7 +15,6 @@ import { createPoolService } from '../../pools/service';
 import { linkInMemory } from '../../testing/link-in-memory';
 import { createRepositoryService } from '../service';
 
-const MIB = 2 ** 20;
 const SIZE_BYTES = 9 * MIB + 512;
 const FILE = { name: 'disk0.raw', sizeBytes: SIZE_BYTES };
 const { signal } = new AbortController();

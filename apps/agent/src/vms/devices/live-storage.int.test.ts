@@ -1,8 +1,10 @@
 // Tests changes to the disks and CDs of real QEMU processes. The tiny test guest never releases a disk, so a removal
 // stays pending until the VM is reset.
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import type { VmIso, VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { getAllDisks, type SlottedDisk, withChangedDisk, withDisks } from '@quorate/core/vms/vm-disks';
@@ -15,7 +17,6 @@ import { createTestLauncher, installedQemu } from '@quorate/qemu/testing/install
 import { describe, expect, it } from 'vitest';
 import { openTestNode } from '../../testing/test-node';
 
-const MIB = 2 ** 20;
 const VERSION_2 = { hardwareVersion: 2, cpuModel: 'x86-64-v2' } as const;
 const POOL = { name: 'local', type: 'dir', path: null } as const;
 const EXTENDED = { tags: ['extended'] };

@@ -1,8 +1,10 @@
 // Boots Debian from a SCSI disk, and changes QEMU's block nodes while the guest writes to a SCSI and a virtio disk.
 // With QEMU 10, those disks are in an I/O thread.
+
 import { execFileSync, spawn } from 'node:child_process';
 import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { MIB } from '@quorate/core/units';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { getAllDisks, withDisks } from '@quorate/core/vms/vm-disks';
@@ -18,7 +20,6 @@ import { signal } from '../../testing/test-node';
 type Node = Awaited<ReturnType<typeof openBackupNode>>;
 
 const IMAGE = join(import.meta.dirname, '../../../../../.quorate/tools/debian-guest.qcow2');
-const MIB = 2 ** 20;
 const DATA_BYTES = 16 * MIB;
 const ROUNDS = 8;
 const SMBIOS_UUID = '0f8fad5b-d9cb-469f-a165-70867728950e';

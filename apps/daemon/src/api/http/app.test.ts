@@ -1,6 +1,7 @@
 import https from 'node:https';
 import net from 'node:net';
 import tls from 'node:tls';
+import { HOUR_MS } from '@quorate/core/units';
 import { silentLogger } from '@quorate/kit/logger';
 import { pinnedTlsOptions } from '@quorate/pki/pinned-tls';
 import { afterEach, describe, expect, it, vi } from 'vitest';
@@ -9,8 +10,6 @@ import { type App, type AppOptions, createApp } from './app';
 import { createTcpServer } from './tcp-server';
 
 const HOST = '127.0.23.3';
-/** A delay that no test outlasts. */
-const HOUR_MS = 3_600_000;
 const openApps: App[] = [];
 afterEach(async () => {
   await Promise.all(openApps.splice(0).map((app) => app.close({ graceMs: 100 })));

@@ -3,6 +3,7 @@
  * own codecs and job queue, and transactions no larger than the daemon's. Its only argument is JSON that matches
  * `FillOptionsSchema`. Production code does not import this file.
  */
+
 import { randomBytes } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -10,6 +11,7 @@ import { join } from 'node:path';
 import { isAppError } from '@quorate/core/errors/app-error';
 import { EventSchema } from '@quorate/core/events/event';
 import { formatTokenId, TOKEN_ID_BYTES } from '@quorate/core/join/token';
+import { DAY_MS } from '@quorate/core/units';
 import type { EtcdClient, Op } from '@quorate/etcd/api';
 import { createEtcdClient } from '@quorate/etcd/client';
 import { systemClock } from '@quorate/kit/clock';
@@ -45,7 +47,6 @@ const FillOptionsSchema = z.object({
   bytes: count,
 });
 
-const DAY_MS = 86_400_000;
 const CALL_OPTIONS = { timeoutMs: 60_000 };
 /** The approximate size of one event in the database. */
 const EVENT_BYTES = 400;

@@ -1,9 +1,10 @@
 /** The content of the frozen examples: what a user supplies, and the files that are written without a replica. */
+
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { VM_METRICS } from '@quorate/core/api/history-metrics';
-import { MINUTE_MS } from '@quorate/core/history/grid';
 import { HostNetworkConfigSchema } from '@quorate/core/hosts/network/config';
+import { MINUTE_MS } from '@quorate/core/units';
 import { createMountStore } from '@quorate/host/service/disks/mounts';
 import { createNetworkFiles, withConfigFile } from '@quorate/host/service/network/files';
 import { addSample, createSummary } from '@quorate/kit/metric-summary';

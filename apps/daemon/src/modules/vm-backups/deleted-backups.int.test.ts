@@ -1,6 +1,7 @@
 // Tests the recovery period of VM backups, with a real etcd and a fake node that stores the side files.
 
 import { randomBytes } from 'node:crypto';
+import { DAY_MS } from '@quorate/core/units';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { clusterKeyFromBytes } from '@quorate/pki/secret-cipher';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
@@ -29,7 +30,6 @@ type Call = { readonly call: { readonly name: string } };
 type CallInput = { name: string; text: string; names: string[]; prefix: string };
 
 const { signal } = new AbortController();
-const DAY_MS = 86_400_000;
 const REPOSITORY = '0123456789ab';
 const run = { id: 'job', signal, log: () => undefined, commit: async () => true } as unknown as CommittingRun;
 const mutation = {

@@ -2,8 +2,10 @@
  * Reads and writes the side files that mark backups as deleted, and removes snapshots. Only a marker can end a recovery
  * period, because a restored cluster can have any records. See "Deleted backups" in DESIGN.md.
  */
+
 import { randomUUID } from 'node:crypto';
 import { isAppError } from '@quorate/core/errors/app-error';
+import { DAY_MS } from '@quorate/core/units';
 import { repositoryCalls } from '@quorate/core/vm-backups/repository-calls';
 import type { StoredVmBackup } from '../resources/definitions/vm-backup';
 import { buildVmJob } from '../resources/vm-job';
@@ -18,7 +20,6 @@ import {
   readSideFiles,
 } from './repositories';
 
-const DAY_MS = 24 * 3_600_000;
 /** A prune schedules the next one, so a longer period needs no longer delay. */
 const MAX_DELAY_MS = 28 * DAY_MS;
 

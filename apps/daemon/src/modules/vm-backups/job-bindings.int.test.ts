@@ -1,10 +1,12 @@
 /** Tests that jobs and schedules stay with their VM and their project, against real etcd and with a fake node. */
+
 import { createHash, randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { PutScheduleInputSchema } from '@quorate/core/api/schedules';
 import { type VmBackupDestination, VmBackupPayloadSchema } from '@quorate/core/api/vm-backups';
 import { AppError } from '@quorate/core/errors/app-error';
+import { HOUR_MS } from '@quorate/core/units';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock as clock } from '@quorate/kit/clock';
@@ -25,7 +27,6 @@ import { withVmBindings } from './job-bindings';
 
 const { signal } = new AbortController();
 const POLL_OPTIONS = { timeout: 45_000, interval: 20 };
-const HOUR_MS = 3_600_000;
 
 let server: ServiceEtcd;
 beforeAll(async () => {

@@ -5,12 +5,10 @@ import { planPrune, type Retention } from '@quorate/core/cluster-backups/snapsho
 import { formatSnapshotName } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { canReplace } from '@quorate/core/safety/backup-gap';
 import { nextTicks, type Ticks } from '@quorate/core/schedules/ticks';
+import { DAY_MS, HOUR_MS } from '@quorate/core/units';
 import { type RetentionLock, sortVmBackups, type VmBackupRecord } from '../resources/definitions/vm-backup';
 import { toBackupFacts } from '../resources/definitions/vm-backup-index';
 import type { Assess } from './qualities';
-
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 
 type NewLock = {
   readonly takenAtMs: number;

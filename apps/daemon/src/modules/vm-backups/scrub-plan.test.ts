@@ -1,3 +1,4 @@
+import { DAY_MS } from '@quorate/core/units';
 import { describe, expect, it } from 'vitest';
 import {
   decideDamage,
@@ -9,7 +10,6 @@ import {
   withSuspicion,
 } from './scrub-plan';
 
-const DAY_MS = 24 * 3_600_000;
 const START_MS = Date.UTC(2026, 0, 1);
 const NEW = getScrubState({ createdAt: new Date(START_MS).toISOString() });
 

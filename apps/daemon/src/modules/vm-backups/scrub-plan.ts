@@ -4,15 +4,16 @@
  * Time is divided into steps, and each step has one group of packs. A run reads the groups of all steps since the
  * previous run, so it catches up after any downtime.
  */
+
 import type { BackupDamage } from '@quorate/core/api/vm-backups';
 import { pastOrZero } from '@quorate/core/cluster-backups/snapshots/order';
+import { DAY_MS } from '@quorate/core/units';
 import { PACK_GROUP_COUNT } from '@quorate/core/vm-backups/repository-calls';
 import type { RepositoryRecord, ScrubState } from '../resources/definitions/vm-backup';
 
 type Reason = BackupDamage['reason'];
 type Repository = Pick<RepositoryRecord, 'createdAt' | 'scrub'>;
 
-const DAY_MS = 24 * 3_600_000;
 /** A rotation takes 28 days, so every pack is read within 30 days even if its run is two days late. */
 const STEP_MS = (28 * DAY_MS) / PACK_GROUP_COUNT;
 const OVERDUE_MS = 2 * DAY_MS;

@@ -1,7 +1,9 @@
 /** Charges callers for the time that they use on one replica, and delays or rejects them. See "CPU time" in DESIGN.md. */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { AppError } from '@quorate/core/errors/app-error';
 import { BUDGETS, type BudgetedProject, createBudgetError, getBudget } from '@quorate/core/projects/budgets';
+import { MINUTE_MS } from '@quorate/core/units';
 import { toClientNetworkKey } from '@quorate/kit/client-network';
 import type { Clock } from '@quorate/kit/clock';
 import { createMutex } from '@quorate/kit/mutex';
@@ -51,7 +53,6 @@ type Usage = { paidAtMs: number; restedAtMs: number; readonly inTurn: ReturnType
 type Budget = { readonly key: string; readonly seconds: number; readonly toError: (retryAfterMs: number) => AppError };
 
 const BUDGET = 'cpuSecondsPerMinute';
-const MINUTE_MS = 60_000;
 /** Admitted work may use two minutes' budget. Otherwise, every retry of a large manifest could fail halfway. */
 const OVERDRAFT_MS = 2 * MINUTE_MS;
 /** The share of the elapsed time for which one caller may hold the thread. */

@@ -6,6 +6,7 @@
 import { AppError } from '@quorate/core/errors/app-error';
 import { type BudgetedProject, type BudgetName, createBudgetError, getBudget } from '@quorate/core/projects/budgets';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { MINUTE_MS } from '@quorate/core/units';
 import type { Clock } from '@quorate/kit/clock';
 
 /** The fields of an actor that budgets depend on. A caller without `budgetOwner` is not limited. */
@@ -25,7 +26,6 @@ export type Slot = keyof typeof SLOTS;
 /** A project can always have this many open requests of each kind, so that other projects cannot lock it out. */
 const GUARANTEED_SLOTS = 2;
 const SLOT_RETRY_MS = 2_000;
-const MINUTE_MS = 60_000;
 /** The share of a minute's requests that may arrive together. */
 export const BURST_SHARE = 0.5;
 export const USER_SHARE = 0.5;

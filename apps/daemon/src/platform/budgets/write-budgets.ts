@@ -1,5 +1,7 @@
 /** Limits what the recent changes of project members occupy in etcd, in the whole cluster. See DESIGN.md. */
+
 import { type BudgetedProject, createBudgetError, getBudget } from '@quorate/core/projects/budgets';
+import { DAY_MS, HOUR_MS } from '@quorate/core/units';
 import type { Clock } from '@quorate/kit/clock';
 import type { Resources } from '../resources/resource-store';
 import { type Charge, readCharges } from './charges';
@@ -8,9 +10,6 @@ import { type Charge, readCharges } from './charges';
 export type WrittenBytes = { readonly atMs: number; readonly bytes: number };
 type Occupied = { readonly untilMs: number; readonly bytes: number };
 
-/** Old versions of records are compacted after about an hour, and stored responses expire after a day. */
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 /** What a change counts as until its charge is written, so that concurrent changes cannot greatly exceed a budget. */
 const RESERVED_BYTES = 64 * 1_024;
 const RESERVED_RETRY_MS = 1_000;
@@ -45,6 +44,7 @@ export const createWriteBudgets = ({ clock, resources, listRecordWrites }: Write
   const listOccupied = (charges: readonly Charge[], recordWrites: readonly WrittenBytes[]): Occupied[] => {
     const nowMs = clock.now();
     return [
+      // Old versions of records are compacted after about an hour, and stored responses expire after a day.
       ...charges.map(({ atMs, historyBytes }) => ({ untilMs: atMs + DAY_MS, bytes: historyBytes })),
       ...charges.map((charge) => ({
         untilMs: charge.atMs + HOUR_MS,

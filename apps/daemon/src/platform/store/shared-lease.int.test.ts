@@ -1,8 +1,8 @@
+import { HOUR_MS } from '@quorate/core/units';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createSharedLease } from './records';
 
-const HOUR_MS = 3_600_000;
 let server: ServiceEtcd;
 beforeAll(async () => {
   server = await startServiceEtcd({ address: '127.0.42.61' });

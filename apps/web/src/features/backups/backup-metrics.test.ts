@@ -1,8 +1,8 @@
+import { HOUR_MS } from '@quorate/core/units';
 import { describe, expect, it } from 'vitest';
 import { getNewestVerifiedMetric, getNextRunMetric, getOffHostMetric, getRestoreTimeMetric } from './backup-metrics';
 import { createBackupStatus, createReplicaStatus } from './testing/snapshots';
 
-const HOUR_MS = 3_600_000;
 const NOW = Date.parse('2026-11-21T08:15:00.000Z');
 
 describe('getNewestVerifiedMetric', () => {

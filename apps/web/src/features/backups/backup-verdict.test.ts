@@ -1,8 +1,8 @@
+import { HOUR_MS } from '@quorate/core/units';
 import { describe, expect, it } from 'vitest';
 import { getBackupVerdict } from './backup-verdict';
 import { createBackupStatus, createReplicaStatus } from './testing/snapshots';
 
-const HOUR_MS = 3_600_000;
 const failure = {
   at: '2026-11-21T03:15:00.000Z',
   code: 'FILE_PERMISSION_DENIED',

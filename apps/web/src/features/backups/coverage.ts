@@ -2,11 +2,12 @@
  * Computes the data of the coverage calendar, which shows the days of the last 12 weeks that have a backup. Days are in
  * UTC and weeks start on Monday, as in the retention rules.
  */
+
 import type { Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
+import { DAY_MS } from '@quorate/core/units';
 import { formatPlural } from '../../lib/format';
 
 export const COVERAGE_WEEKS = 12;
-const DAY_MS = 86_400_000;
 
 /** The best backup that covers a day. `unverified` means that a backup exists but is not verified yet. */
 export type DayState = 'verified' | 'unverified' | 'failed' | 'none' | 'future';

@@ -2,7 +2,9 @@
  * Converts between the backup policy and the values of its form, and formats rules for display. The server validates
  * the rules in the same way as a configuration file, so this file checks only that numbers can be parsed.
  */
+
 import type { BackupPolicy, SetBackupPolicy } from '@quorate/core/api/backup-policy';
+import { MIB } from '@quorate/core/units';
 import { toNumber } from '../../components/form/form-rules';
 import { formatBytes } from '../../lib/format';
 
@@ -12,7 +14,6 @@ type NumberRule = { [Rule in keyof Rules]: Rules[Rule] extends number ? Rule : n
 export type PolicyDraft = Omit<Rules, NumberRule> & Readonly<Record<NumberRule, string>>;
 export type RuleProblems = Partial<Record<keyof Rules, string>>;
 
-const MIB = 2 ** 20;
 const NUMBER_RULES = [
   'retention',
   'keep_hourly',

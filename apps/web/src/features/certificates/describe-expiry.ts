@@ -11,12 +11,10 @@ import {
   CUSTOM_CERTIFICATE_WARN_MS,
 } from '@quorate/core/health/thresholds';
 import { compareNatural } from '@quorate/core/text/natural-order';
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '@quorate/core/units';
 import { formatPlural } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
 /** The warning for the cluster CA starts a year in advance, because a CA rotation has to be planned. */
 const CA_WARN_MS = 365 * DAY_MS;
 

@@ -1,8 +1,8 @@
 /** The time range that all history charts of a page show, and its form in the URL and in API requests. */
-import { HISTORY_DAYS } from '@quorate/core/api/history-metrics';
 
-const MINUTE_MS = 60_000;
-const DAY_MS = 1_440 * MINUTE_MS;
+import { HISTORY_DAYS } from '@quorate/core/api/history-metrics';
+import { DAY_MS, MINUTE_MS } from '@quorate/core/units';
+
 const MIN_LENGTH_MS = 10 * MINUTE_MS;
 export const MAX_LENGTH_MS = HISTORY_DAYS * DAY_MS;
 

@@ -3,6 +3,7 @@
 import { type Project, projectKind } from '@quorate/core/api/projects';
 import { ALLOW_ALL } from '@quorate/core/projects/project';
 import { toBytes, toSize } from '@quorate/core/resources/size';
+import { GIB } from '@quorate/core/units';
 import { useQuery } from '@tanstack/react-query';
 import { FolderKanban } from 'lucide-react';
 import { useFormContext } from 'react-hook-form';
@@ -16,7 +17,6 @@ import { useComputeMutation, usePools } from '../../lib/compute-queries';
 import { useProjects } from '../../lib/project-context';
 import { getFullName, toEditInput } from '../../lib/resources';
 
-const GIB = 2 ** 30;
 const QUOTA_FIELDS = [
   ['vms', 'VMs'],
   ['cpus', 'vCPUs'],

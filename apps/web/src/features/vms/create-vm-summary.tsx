@@ -1,6 +1,7 @@
 // The summary next to the Create VM form: what will be created, and what will apply to it.
 
 import { toQuotaLimits } from '@quorate/core/projects/project';
+import { MIB } from '@quorate/core/units';
 import type { UseQueryResult } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { toLabels } from '../../components/form/label-draft';
@@ -20,7 +21,7 @@ import {
   predictSecurityGroups,
 } from './create-vm-effects';
 import type { LabeledChoice } from './image-choices';
-import { gibToBytes, MIB, type VmDraft } from './vm-draft';
+import { gibToBytes, type VmDraft } from './vm-draft';
 
 type SummaryProps = {
   readonly draft: VmDraft;

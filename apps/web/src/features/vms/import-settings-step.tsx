@@ -5,6 +5,7 @@ import {
   suggestVmName,
   type VmImportPlan,
 } from '@quorate/core/api/vm-import';
+import { MIB } from '@quorate/core/units';
 import { getSourceLan } from '@quorate/core/vm-import/plan-nics';
 import { DiskBusSchema, NicModelSchema } from '@quorate/core/vms/vm';
 import { useMutation } from '@tanstack/react-query';
@@ -35,7 +36,6 @@ type SettingsStepProps = {
   readonly onClose: () => void;
 };
 
-const MIB = 2 ** 20;
 /** No network can have this name. */
 const NO_NIC = '-';
 const HA_OPTIONS = [

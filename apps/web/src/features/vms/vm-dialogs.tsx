@@ -5,6 +5,7 @@ import { CloneVmInputSchema, ResizeVmInputSchema } from '@quorate/core/api/vms';
 import { isOff } from '@quorate/core/descriptions/blocked-operations';
 import { listVmDisks } from '@quorate/core/descriptions/vm-disks';
 import { toFullName } from '@quorate/core/resources/names';
+import { GIB } from '@quorate/core/units';
 import { ComputeNameSchema } from '@quorate/core/vms/vm';
 import { Camera, Copy, HardDrive, Trash2 } from 'lucide-react';
 import { useState } from 'react';
@@ -21,7 +22,7 @@ import { formatBytes } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { pageLink } from '../../lib/page-link';
 import { CopyFields } from './copy-fields';
-import { DISK_MESSAGE, findUnusedName, GIB, gibToBytes } from './vm-draft';
+import { DISK_MESSAGE, findUnusedName, gibToBytes } from './vm-draft';
 import { useVmPlan } from './vm-plan';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };

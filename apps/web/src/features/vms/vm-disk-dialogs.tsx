@@ -3,6 +3,7 @@
 import { AddVmDiskInputSchema, EditVmDiskInputSchema } from '@quorate/core/api/vm-disks';
 import { StartVmInputSchema, UpdateVmInputSchema, type Vm } from '@quorate/core/api/vms';
 import type { ListedDisk } from '@quorate/core/descriptions/vm-disks';
+import { MIB } from '@quorate/core/units';
 import { FIRST_DISK_SLOT } from '@quorate/core/vms/vm-disks';
 import { Disc3, Play, Plus, Save, Trash2, Unplug } from 'lucide-react';
 import { useState } from 'react';
@@ -16,7 +17,7 @@ import { useAllowedPools, useComputeMutation, useImages, useIsoImages } from '..
 import { pickEdited } from '../../lib/edit';
 import { formatBytes } from '../../lib/format';
 import { toNameOption } from '../../lib/resources';
-import { DISK_MESSAGE, gibToBytes, MIB } from './vm-draft';
+import { DISK_MESSAGE, gibToBytes } from './vm-draft';
 import { useVmPlan } from './vm-plan';
 
 type Props = { readonly vm: Vm; readonly onClose: () => void };

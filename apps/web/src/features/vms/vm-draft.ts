@@ -8,6 +8,7 @@ import type { CreateVmInput, Vm } from '@quorate/core/api/vms';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { toFullName } from '@quorate/core/resources/names';
 import { toSize } from '@quorate/core/resources/size';
+import { GIB, MIB } from '@quorate/core/units';
 import { AllowedAddressesSchema } from '@quorate/core/vms/allowed-addresses';
 import { type Forward, formatForward, parseForward } from '@quorate/core/vms/forward';
 import type { PlacementRulesInput } from '@quorate/core/vms/placement-rules';
@@ -26,8 +27,6 @@ import { formatBytes, formatPlural } from '../../lib/format';
 import { type CloudInitFilesDraft, EMPTY_CLOUD_INIT_FILES, toCloudInitFiles, toSshKeys } from './cloud-init-draft';
 import type { ImageChoice } from './image-choices';
 
-export const MIB = 2 ** 20;
-export const GIB = 2 ** 30;
 /** The names of the two test images. The `tiny` image is only a boot sector, so it has no user accounts. */
 const TINY_LINUX = 'tiny-linux';
 const TINY = 'tiny';

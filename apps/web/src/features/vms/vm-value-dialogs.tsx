@@ -4,6 +4,7 @@ import { type UpdateVmInput, UpdateVmInputSchema, type Vm } from '@quorate/core/
 import { isOff } from '@quorate/core/descriptions/blocked-operations';
 import { toFullName } from '@quorate/core/resources/names';
 import { toBytes, toSize } from '@quorate/core/resources/size';
+import { MIB } from '@quorate/core/units';
 import { Plus, Save, ShieldCheck, ShieldOff } from 'lucide-react';
 import { useState } from 'react';
 import type * as z from 'zod';
@@ -18,7 +19,7 @@ import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNetworks, usePools } from '../../lib/compute-queries';
 import { findResource, getFullName } from '../../lib/resources';
 import { describeFencing } from './describe-vm';
-import { MEMORY_MESSAGE, MIB, toSettingDrafts, toSettingRequests } from './vm-draft';
+import { MEMORY_MESSAGE, toSettingDrafts, toSettingRequests } from './vm-draft';
 import { CpuWarning, SizeFields } from './vm-fields';
 import { useVmPlan } from './vm-plan';
 import { SettingFields } from './vm-setting-fields';

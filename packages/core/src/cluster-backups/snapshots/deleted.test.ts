@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
+import { HOUR_MS } from '../../units';
 import { findRotatedSnapshot } from './deleted';
 import { formatSnapshotName } from './snapshot-name';
 
-const HOUR_MS = 3_600_000;
 const intervalMs = 6 * HOUR_MS;
 const atHour = (hour: number): string => formatSnapshotName(Date.UTC(2026, 0, 1) + hour * HOUR_MS);
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { DAY_MS, HOUR_MS } from '../../units';
 import {
   getLockDeadline,
   type LockSettings,
@@ -8,8 +9,6 @@ import {
 } from './object-lock';
 import { isLockReduced, isPassDue, type ObjectLockState, summarizeObjectLock } from './object-lock-status';
 
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 const NOW_MS = Date.UTC(2026, 10, 21);
 const LOCK = { mode: 'compliance', periodMs: 30 * DAY_MS } as const;
 const DETECTED: LockSettings = { mode: 'compliance', periodMs: null };

@@ -2,7 +2,9 @@
  * Applies backup retention: keeps the newest snapshots, plus the newest snapshot of a configured number of hours, days,
  * weeks and months.
  */
+
 import { createOffsetReader } from '../../schedules/time-zone';
+import { DAY_MS, HOUR_MS } from '../../units';
 import { isFromFuture, parseSnapshotTime } from './snapshot-name';
 
 export type Retention = {
@@ -24,8 +26,6 @@ export type Retention = {
 export type RetentionTier = Exclude<keyof Retention, 'zone'>;
 
 const TIERS = ['hourly', 'daily', 'weekly', 'monthly'] as const;
-const HOUR_MS = 3_600_000;
-const DAY_MS = 24 * HOUR_MS;
 /** Returns the week number since the Unix epoch. January 1, 1970 was a Thursday, and ISO 8601 weeks start on Monday. */
 const toWeekNumber = (ms: number): number => Math.floor((ms / DAY_MS + 3) / 7);
 

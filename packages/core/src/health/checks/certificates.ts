@@ -2,6 +2,7 @@
 
 import { advice, joinAdvice, step, type Wording } from '../../steps/advice';
 import { formatTime, pluralize } from '../../text/format';
+import { DAY_MS } from '../../units';
 import { defineCheck } from '../declaration';
 import { formatCoarseDuration } from '../format-time';
 import { type HealthView, selfName } from '../health-view';
@@ -13,7 +14,6 @@ const CA_WARN_MS = 180 * 86_400_000;
 const ROTATION_SLOW_MS = 10 * 60_000;
 /** A rotation can be paused for as long as clients need, but after a week it has probably been forgotten. */
 const ROTATION_PAUSED_MS = 7 * 86_400_000;
-const DAY_MS = 86_400_000;
 const TLS_FILES_REMEDY =
   'Fix the files set in listeners.public.cert_file and key_file. They are reloaded within a minute, without a restart.';
 const ORDER_REMEDY = advice`Check the DNS records, and either port 80 or the credentials of the DNS provider. Quorate retries automatically. To retry now, run ${step('renew-certificate')}.`;

@@ -4,6 +4,7 @@ import { blocksUpgrade, isRecommendedEtcd } from '../../cluster/etcd-change';
 import recommendedEtcd from '../../cluster/recommended-etcd.json' with { type: 'json' };
 import { advice, step } from '../../steps/advice';
 import { compareNatural } from '../../text/natural-order';
+import { DAY_MS } from '../../units';
 import { defineCheck } from '../declaration';
 import { formatList } from '../format-list';
 import { type HealthView, memberLabel, selfName } from '../health-view';
@@ -16,7 +17,6 @@ const END_OF_LIFE: Readonly<Record<number, string>> = {
   26: '2029-04-30',
   27: '2030-04-30',
 };
-const DAY_MS = 86_400_000;
 
 export const versionChecks = {
   /** `version` is the installed etcd version, which differs from the version that is still running. */

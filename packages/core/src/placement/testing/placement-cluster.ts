@@ -1,10 +1,10 @@
 /** Builds nodes, VMs and clusters for the tests of the scheduler. */
 
+import { GIB } from '../../units';
 import { compileRules, NO_PLACEMENT_RULES, type PlacementRules } from '../../vms/placement-rules';
 import { createClusterLoad, type PlacementVm } from '../cluster-load';
 import type { PlacementCluster, PlacementNode } from '../placement';
 
-export const GIB = 2 ** 30;
 /** The capabilities of a node that can run a VM with the default settings. */
 export const X86_CAPABILITIES = [
   'hardware-2',

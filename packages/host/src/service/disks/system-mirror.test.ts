@@ -1,8 +1,10 @@
 /** Tests the report and the repair of the system mirror on a simulated host with the installer's layout. */
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { describeMembers, describeMirror } from '@quorate/core/hosts/disks';
+import { GIB } from '@quorate/core/units';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type Device, identifyDisks } from './block-devices';
 import { findDisk } from './erase';
@@ -13,7 +15,6 @@ import { describeSystemMirror, type HostStorage } from './system-mirror';
 const NAMES = ['quorate-bios', 'quorate-efi', 'quorate-root', 'quorate-state', 'quorate-vms'];
 /** Partition N belongs to the array mdN. */
 const MIRRORED = [2, 3, 4, 5];
-const GIB = 2 ** 30;
 const TABLE = {
   ...{ label: 'gpt', id: 'DISK-GUID', firstlba: 2048, lastlba: 2 ** 26, sectorsize: 512 },
   partitions: NAMES.map((name, i) => ({

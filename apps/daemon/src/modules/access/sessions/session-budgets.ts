@@ -1,5 +1,7 @@
 /** Bounds the sign-ins and the sessions of a project member, because each of them is stored and audited. */
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { HOUR_MS } from '@quorate/core/units';
 import type { Clock } from '@quorate/kit/clock';
 import type { AccessView } from '../authentication/access-view';
 import { getUserRoles, isProjectMember } from '../authentication/effective-roles';
@@ -9,7 +11,6 @@ type BudgetDeps = { readonly view: Pick<AccessView, 'groups' | 'sessions'>; read
 
 export const MAX_SIGN_INS_PER_HOUR = 60;
 export const MAX_SESSIONS = 100;
-const HOUR_MS = 3_600_000;
 
 /** Creates the checks of one replica. They do not apply to users who are not limited to projects. */
 export const createSessionBudgets = ({ view, clock }: BudgetDeps) => {

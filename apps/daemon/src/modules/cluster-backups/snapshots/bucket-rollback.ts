@@ -2,12 +2,14 @@
  * Returns a cluster's folders in a versioned bucket to their state at an earlier time, for
  * `quorated backup recover-bucket`. It needs neither the cluster nor its keys, and stores no progress.
  */
+
 import { posix } from 'node:path';
 import { planRollback, type RollbackStep } from '@quorate/core/cluster-backups/snapshots/bucket-rollback';
 import { isCoordinationObject } from '@quorate/core/cluster-backups/snapshots/object-lock';
 import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { formatTime } from '@quorate/core/text/format';
+import { MINUTE_MS } from '@quorate/core/units';
 import type { ObjectStore } from '@quorate/host/object-store';
 import type { ExternalPass } from '@quorate/kit/external-gate';
 import { forEachConcurrently } from './bucket-requests';
@@ -25,8 +27,6 @@ export type RollbackPlan = {
 
 /** The changes in one minute. `written` includes the objects that were overwritten. */
 export type MinuteOfChanges = { readonly at: string; written: number; overwritten: number; deleted: number };
-
-const MINUTE_MS = 60_000;
 
 /** Returns the cluster that an object belongs to. Other data in the bucket is never changed. */
 const getClusterId = (key: string, prefix: string): string | undefined =>

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ObjectRetention } from '@quorate/core/cluster-backups/snapshots/object-lock';
 import { AppError } from '@quorate/core/errors/app-error';
+import { DAY_MS } from '@quorate/core/units';
 import { createTestPass } from '@quorate/kit/testing/test-pass';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createObjectLocker } from './object-locker';
 
-const DAY_MS = 86_400_000;
 const lock = { mode: 'compliance', periodMs: 30 * DAY_MS } as const;
 
 const setUp = async () => {

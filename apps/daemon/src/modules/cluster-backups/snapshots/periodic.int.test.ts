@@ -10,11 +10,12 @@ import {
   parseSnapshotTime,
 } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import type { Verification } from '@quorate/core/cluster-backups/snapshots/verification';
+import { HOUR_MS } from '@quorate/core/units';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { keys } from '../../../platform/store/keys';
 import { makeManifest } from './testing/backup-fixtures';
-import { createFakeBackupReplica, HOUR_MS } from './testing/fake-backup-replica';
+import { createFakeBackupReplica } from './testing/fake-backup-replica';
 
 let etcd: TestEtcd;
 let dir: string;

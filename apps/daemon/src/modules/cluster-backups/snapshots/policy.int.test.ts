@@ -8,6 +8,7 @@ import { PreviewBackupPolicyInputSchema, SetBackupPolicyInputSchema } from '@quo
 import { toRulesText } from '@quorate/core/cluster-backups/snapshots/rules-text';
 import { parseSnapshotTime } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { type BackupConfig, BackupConfigSchema, BackupRulesSchema } from '@quorate/core/config/backup-schema';
+import { HOUR_MS } from '@quorate/core/units';
 import { startTestEtcd, type TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -17,7 +18,7 @@ import { createPolicyEditor, decryptPolicySecret } from './edit-policy';
 import { type BackupMemory, createEffectivePolicy } from './effective-policy';
 import { createBackupPolicyStore } from './policy-store';
 import { createBackupsStore } from './store';
-import { createFakeBackupReplica, HOUR_MS } from './testing/fake-backup-replica';
+import { createFakeBackupReplica } from './testing/fake-backup-replica';
 import { TEST_KEY } from './testing/snapshot-helpers';
 
 let etcd: TestEtcd;

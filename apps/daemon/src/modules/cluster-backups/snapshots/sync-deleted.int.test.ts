@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { formatSnapshotName, manifestFileName } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
+import { HOUR_MS } from '@quorate/core/units';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { silentLogger } from '@quorate/kit/logger';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -14,7 +15,6 @@ import { syncDeleted } from './sync-deleted';
 import { makeManifest } from './testing/backup-fixtures';
 
 const { signal } = new AbortController();
-const HOUR_MS = 3_600_000;
 const START_MS = Date.UTC(2026, 0, 1);
 const atHour = (hour: number): string => formatSnapshotName(START_MS + hour * HOUR_MS);
 

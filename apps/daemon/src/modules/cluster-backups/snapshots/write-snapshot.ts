@@ -12,6 +12,7 @@ import type { Manifest } from '@quorate/core/cluster-backups/snapshots/manifest'
 import { formatSnapshotName } from '@quorate/core/cluster-backups/snapshots/snapshot-name';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes } from '@quorate/core/text/format';
+import { SECOND_MS } from '@quorate/core/units';
 import type { StreamSnapshot } from '@quorate/etcd/snapshot-api';
 import { detectSnapshotKind, encodeSnapshot } from '@quorate/etcd/snapshot-codec';
 import { createSnapshotHasher, type SnapshotDigest, type SnapshotHasher } from '@quorate/etcd/snapshot-hasher';
@@ -136,7 +137,6 @@ const BATCH_BYTES = 1024 * 1024;
 const FLUSH_BYTES = 8 * 1024 * 1024;
 /** The number of leading bytes that identify a file's encoding. */
 const HEAD_BYTES = 32;
-const SECOND_MS = 1_000;
 
 type WrittenFile = { readonly sizeBytes: number; readonly sha256: string };
 /** Awaited for each chunk before the next one is read, to limit the rate. */

@@ -1,11 +1,11 @@
 import type { Member } from '@quorate/core/cluster/member';
+import { HOUR_MS } from '@quorate/core/units';
 import { silentLogger } from '@quorate/kit/logger';
 import { describe, expect, it, vi } from 'vitest';
 import { createAutoDefragment, needsAutoDefragment } from './auto-defragment';
 import { fakeMember } from './testing/fake-member';
 
 const QUOTA = 1_000;
-const HOUR_MS = 3_600_000;
 const threeMembers = (overrides: Partial<Member> = {}): Member[] => [
   fakeMember('n0', { isSelf: true, isLeader: true, dbSizeBytes: 820, ...overrides }),
   fakeMember('n1', { dbSizeBytes: 500 }),

@@ -2,6 +2,7 @@
 
 import type { Member } from '@quorate/core/cluster/member';
 import { DATABASE_WARN_RATIO } from '@quorate/core/health/checks/database';
+import { HOUR_MS } from '@quorate/core/units';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { canSpareMember } from './defragmentation';
@@ -17,7 +18,6 @@ export type AutoDefragmentDeps = {
   readonly start: (signal: AbortSignal) => Promise<unknown>;
 };
 
-const HOUR_MS = 3_600_000;
 /**
  * If the database is still nearly full after a run, the space is really in use, and an early repeat would free nothing.
  */

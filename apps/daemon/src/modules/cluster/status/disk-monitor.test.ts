@@ -1,7 +1,7 @@
+import { GIB } from '@quorate/core/units';
 import { describe, expect, it } from 'vitest';
 import { createDiskMonitor, type DiskUsage } from './disk-monitor';
 
-const GIB = 1_024 ** 3;
 const MINUTE = 60_000;
 const diskUsage = (overrides: Partial<DiskUsage>): DiskUsage => ({
   device: 1,

@@ -1,5 +1,7 @@
 // Advances an upgrade of one replica against a fake host and a clock that the test sets.
+
 import type { HostStep } from '@quorate/core/api/host-operations';
+import { MINUTE_MS } from '@quorate/core/units';
 import { describe, expect, it, vi } from 'vitest';
 import { toOperation } from '../../../platform/operations/definition';
 import { createOperationInMemory } from '../../../platform/operations/testing/manual-operations';
@@ -9,7 +11,6 @@ import type { OperationsDeps } from './deps';
 import { restartIfSelected } from './upgrade';
 
 const { signal } = new AbortController();
-const MINUTE_MS = 60_000;
 
 const createUpgrade = (step: HostStep, { isCanceled = false } = {}) => {
   const host = { name: 'r0', member: { phase: 'ready' }, node: null, isOnline: true };

@@ -6,6 +6,7 @@ import { toAppError } from '@quorate/core/errors/app-error';
 import { hasPendingRelease, listUpdateGaps } from '@quorate/core/hosts/updates';
 import { step } from '@quorate/core/steps/advice';
 import { poolCalls } from '@quorate/core/storage/pool-calls';
+import { HOUR_MS, MINUTE_MS } from '@quorate/core/units';
 import { downtimeError, listUnconfirmed } from '@quorate/core/vms/downtime';
 import { withTimeout } from '@quorate/kit/abort';
 import { actAs, type Step as OperationStep } from '../../../platform/operations/definition';
@@ -23,8 +24,6 @@ type StepDefinition = Pick<OperationStep<HostOperationData>, 'cancel' | 'timeout
   readonly run: Step;
 };
 
-const MINUTE_MS = 60_000;
-const HOUR_MS = 60 * MINUTE_MS;
 const REPLICA_MAINTENANCE_MS = 24 * HOUR_MS;
 /** A replica that still leads after this time transfers its leadership when it stops. */
 const HAND_OVER_MS = 20_000;

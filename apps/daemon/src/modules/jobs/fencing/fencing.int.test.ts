@@ -1,10 +1,12 @@
 /** Tests the fencing tokens that an external worker receives when the data in a real etcd is replaced. */
+
 import { setMaxListeners } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { ClaimJobsInputSchema } from '@quorate/core/api/workers';
+import { HOUR_MS } from '@quorate/core/units';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger as logger } from '@quorate/kit/logger';
@@ -15,7 +17,6 @@ import { createJobsEngine } from '../queue/engine';
 import { createJobsService } from '../queue/jobs-service';
 import { startFencing } from './service';
 
-const HOUR_MS = 3_600_000;
 let server: ServiceEtcd;
 let root: string;
 let stops: (() => Promise<void>)[] = [];

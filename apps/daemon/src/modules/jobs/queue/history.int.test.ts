@@ -5,6 +5,7 @@ import { setMaxListeners } from 'node:events';
 import { EnqueueJobSchema } from '@quorate/core/api/jobs';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getDatabaseBudgets } from '@quorate/core/health/database-space';
+import { DAY_MS, MINUTE_MS } from '@quorate/core/units';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
@@ -27,8 +28,6 @@ import { createQueueSettings } from './queue-settings';
 const NEVER = new AbortController().signal;
 setMaxListeners(0, NEVER);
 const POLL = { timeout: 30_000, interval: 50 };
-const MINUTE_MS = 60_000;
-const DAY_MS = 24 * 60 * MINUTE_MS;
 let server: ServiceEtcd;
 let cleanups: (() => Promise<void>)[] = [];
 beforeAll(async () => {

@@ -11,8 +11,8 @@ import { HOST_METRICS, POOL_METRICS, SAMPLE_EVERY_MS, VM_METRICS } from '@quorat
 import { poolKind } from '@quorate/core/api/pools';
 import { vmKind } from '@quorate/core/api/vms';
 import { AppError } from '@quorate/core/errors/app-error';
-import { MINUTE_MS } from '@quorate/core/history/grid';
 import { advice, step } from '@quorate/core/steps/advice';
+import { MINUTE_MS } from '@quorate/core/units';
 import type { PoolLocation } from '@quorate/core/vms/vm';
 import { notFoundError } from '../../resources/api/writer';
 import type { VmsStore } from '../../resources/definitions/vm';

@@ -2,10 +2,11 @@
  * Collects the metrics of nodes, VMs and storage pools for this replica's history. Every replica does this on its own
  * and writes nothing to etcd. See `modules/monitoring/history/DESIGN.md`.
  */
+
 import type { NodeLinks } from '@quorate/agent/client/links';
-import { MINUTE_MS } from '@quorate/core/history/grid';
 import { historyCalls } from '@quorate/core/history/wire';
 import type { NodeInfo } from '@quorate/core/nodes/node';
+import { MINUTE_MS } from '@quorate/core/units';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';

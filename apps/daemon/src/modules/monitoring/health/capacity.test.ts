@@ -1,10 +1,10 @@
 import type { NodeInfo, NodeState } from '@quorate/core/nodes/node';
 import { X86_CAPABILITIES } from '@quorate/core/placement/testing/placement-cluster';
+import { GIB } from '@quorate/core/units';
 import { expect, it } from 'vitest';
 import type { VmResource } from '../../resources/definitions/vm';
 import { findCapacityProblems } from './capacity';
 
-const GIB = 2 ** 30;
 const place = { name: 'nas', type: 'dir', path: '/srv/nas' } as const;
 const node = (name: string, state: NodeState = 'ready') =>
   ({

@@ -1,4 +1,4 @@
-import { MINUTE_MS } from '@quorate/core/history/grid';
+import { MINUTE_MS } from '@quorate/core/units';
 import { createMetricsRecorder } from '@quorate/host/metrics-recorder';
 import { expect, it } from 'vitest';
 import { COLLECT_EVERY_MS, createCollector } from './collector';

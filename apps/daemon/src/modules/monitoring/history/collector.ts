@@ -1,6 +1,7 @@
 /** Fetches the finished minutes of a set of hosts, once per minute and host. Nodes and replicas each have a collector. */
-import { MINUTE_MS } from '@quorate/core/history/grid';
+
 import { RECENT_MINUTES, type RecentMetrics } from '@quorate/core/history/wire';
+import { MINUTE_MS } from '@quorate/core/units';
 import type { Clock } from '@quorate/kit/clock';
 
 /** A host's report. Its minutes are numbered by the cluster's clock. */

@@ -1,5 +1,6 @@
 /** Copies the steps that this replica lacks from the other replicas. See DESIGN.md. */
-import { MINUTE_MS, TIERS } from '@quorate/core/history/grid';
+
+import { TIERS } from '@quorate/core/history/grid';
 import {
   type HistoryDigest,
   type HistoryRows,
@@ -7,6 +8,7 @@ import {
   MAX_COPIED_STEPS,
   RECENT_MINUTES,
 } from '@quorate/core/history/wire';
+import { MINUTE_MS } from '@quorate/core/units';
 import type { Clock } from '@quorate/kit/clock';
 import type { StoreThread } from './store-thread';
 

@@ -2,6 +2,7 @@
  * The metrics history of this replica. It records the replica and its host, collects the other replicas, and stores
  * what `compute-history` collects from the nodes. It needs neither etcd nor a quorum. See DESIGN.md.
  */
+
 import { join } from 'node:path';
 import { getAgentDir } from '@quorate/agent/agent-dir';
 import type { TrendsOutput } from '@quorate/core/api/diagnostics';
@@ -9,7 +10,7 @@ import type { HistoryOutput, HistoryRange, HostLoadOutput } from '@quorate/core/
 import { HOST_METRICS, VM_METRICS } from '@quorate/core/api/history-metrics';
 import type { Disk } from '@quorate/core/cluster/disk';
 import { TREND_METRICS } from '@quorate/core/health/trend-metrics';
-import { describeGrid, MINUTE_MS, planGrid } from '@quorate/core/history/grid';
+import { describeGrid, planGrid } from '@quorate/core/history/grid';
 import {
   HistoryDigestSchema,
   type HistoryRequest,
@@ -17,6 +18,7 @@ import {
   HistoryRowsSchema,
   RecentMetricsSchema,
 } from '@quorate/core/history/wire';
+import { MINUTE_MS } from '@quorate/core/units';
 import { readHostUsage } from '@quorate/host/host-stats';
 import { startMetricsRecorder } from '@quorate/host/metrics-recorder';
 import { runLoop } from '@quorate/kit/loop';

@@ -2,8 +2,9 @@ import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { VM_METRICS } from '@quorate/core/api/history-metrics';
-import { MINUTE_MS, TIERS } from '@quorate/core/history/grid';
+import { TIERS } from '@quorate/core/history/grid';
 import type { HistoryRow } from '@quorate/core/history/wire';
+import { MINUTE_MS } from '@quorate/core/units';
 import { silentLogger } from '@quorate/kit/logger';
 import { addSample, createSummary } from '@quorate/kit/metric-summary';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';

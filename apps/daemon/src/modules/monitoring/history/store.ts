@@ -1,11 +1,13 @@
 /** The history database of one replica. All functions block, so the replica calls them in a thread. See DESIGN.md. */
+
 import { closeSync, mkdirSync, openSync, rmSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type EtcdDirectories, getGuestMarginBytes, readEtcdSpace } from '@quorate/agent/etcd-reserve';
 import type { HistoryOutput, HistoryRange } from '@quorate/core/api/history';
 import { getLowSpaceThreshold } from '@quorate/core/cluster/disk';
-import { type Grid, MINUTE_MS, planGrid, TIERS } from '@quorate/core/history/grid';
+import { type Grid, planGrid, TIERS } from '@quorate/core/history/grid';
 import type { HistoryDigest, HistoryRow, HistoryRows, HistoryRowsInput } from '@quorate/core/history/wire';
+import { MIB, MINUTE_MS } from '@quorate/core/units';
 import { addSummary, createSummaries, readSummary } from '@quorate/kit/metric-summary';
 import { type Database, isCorruptionError, openDatabase } from './sqlite';
 import { createRetention, createTables, createWriter, DAY_MINUTES } from './tables';
@@ -23,7 +25,6 @@ export type HistoryWindow = { readonly range: HistoryRange; readonly sinceMs?: n
 type Query = HistoryWindow & { readonly nowMs: number; readonly metricIds: readonly string[] };
 type StoredSeries = { id: number; subject: string; host: string; name: string; firstDay: number; lastDay: number };
 
-const MIB = 2 ** 20;
 /** A history of this size is kept even on a nearly full disk. */
 const MIN_BYTES = 16 * MIB;
 /** The share of the size limit that stays free for the writes between two trims. */

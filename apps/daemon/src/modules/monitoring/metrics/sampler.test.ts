@@ -1,10 +1,10 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
+import { MINUTE_MS } from '@quorate/core/units';
 import { createFakeClock } from '@quorate/kit/testing/fake-clock';
 import { expect, it, vi } from 'vitest';
 import { makeEtcdStatus } from '../../cluster/status/testing/fake-facts';
 import { createSampler, type EtcdSample } from './sampler';
 
-const MINUTE_MS = 60_000;
 const { signal } = new AbortController();
 
 /** The database grows by one byte per minute, and has a quota of 1,000 bytes. */

@@ -1,9 +1,11 @@
 /** Tests the limits of projects under concurrent requests on several replicas, against real etcd and with a fake node. */
+
 import { createHash, randomUUID } from 'node:crypto';
 import { projectKind } from '@quorate/core/api/projects';
 import { vmKind } from '@quorate/core/api/vms';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { poolCalls } from '@quorate/core/storage/pool-calls';
+import { MIB } from '@quorate/core/units';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { createResources } from '../../../platform/resources/resource-store';
@@ -13,7 +15,6 @@ import { fakeNode, startReplica } from '../../vms/testing/fake-nodes';
 import { createProjectsStore } from '../definitions/project';
 import { createVmsStore } from '../definitions/vm';
 
-const MIB = 2 ** 20;
 const POLL = { timeout: 30_000 };
 const EXTENDED = { tags: ['extended'] };
 const { signal } = new AbortController();

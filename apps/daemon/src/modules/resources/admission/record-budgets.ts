@@ -2,9 +2,11 @@
  * Checks the number and the size of a project's records against its budgets. The totals follow the watch caches, so
  * they cannot drift, and they include the writes of jobs and of other replicas.
  */
+
 import type { ResourceKind } from '@quorate/core/api/resources';
 import { type BudgetedProject, createBudgetError, getBudget, isCountedKind } from '@quorate/core/projects/budgets';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
+import { MINUTE_MS } from '@quorate/core/units';
 import type { Compare } from '@quorate/etcd/api';
 import { systemClock } from '@quorate/kit/clock';
 import { memoizeByObject } from '@quorate/kit/memoize';
@@ -21,7 +23,6 @@ type Measured = { readonly project: string; readonly bytes: number };
 type Totals = { readonly counts: Map<string, number>; bytes: number; readonly writesByMinute: Map<number, number> };
 
 const BACKUPS = 'vm-backups';
-const MINUTE_MS = 60_000;
 /** Writes are remembered for as long as `changeBytes` counts them. */
 const REMEMBERED_MINUTES = 60;
 /** A record may always grow by this much, so that a full project can still change a number or turn off a setting. */

@@ -3,6 +3,7 @@
  * each pool's volumes, but asks the nodes. See DESIGN.md.
  */
 
+import { DAY_MS } from '@quorate/core/units';
 import { ImageNameSchema, SourceFormatSchema } from '@quorate/core/vms/image';
 import { ComputeNameSchema } from '@quorate/core/vms/vm';
 import * as z from 'zod';
@@ -23,8 +24,6 @@ import type { ReadyImage } from './ready-image';
 import { reattachNode, reconnectPool } from './reconnect';
 import { scanPool } from './scan';
 import { transferVolume } from './volume-transfer';
-
-const DAY_MS = 24 * 3_600_000;
 
 export const createPoolsService = (context: PoolsContext, services: PoolsServiceDeps) => {
   const deps = {

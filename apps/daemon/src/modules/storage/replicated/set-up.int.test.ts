@@ -1,4 +1,5 @@
 // Tests a set-up after the loss of Ceph's files, with a real etcd and simulated hosts.
+
 import { randomBytes, randomUUID } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,6 +7,7 @@ import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import { exampleCephState } from '@quorate/core/storage/example-state';
 import { cephSecretContext } from '@quorate/core/storage/rbd';
+import { GIB } from '@quorate/core/units';
 import { startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { loadOrCreateClusterKey } from '@quorate/pki/cluster-key';
@@ -21,7 +23,6 @@ import { describeStorage, findPoolProblems } from './status';
 import { createStorageStore, type StorageRecord } from './store';
 
 const { signal } = new AbortController();
-const GIB = 2 ** 30;
 const NAMES = ['n1', 'n2', 'n3'];
 const OLD_FSID = randomUUID();
 const DISK = { id: 'A', fingerprint: 'a'.repeat(32) };

@@ -1,8 +1,8 @@
+import { HOUR_MS } from '@quorate/core/units';
 import { describe, expect, it } from 'vitest';
 import { findOverduePolicyVms, selectUnscheduledVms } from './overdue';
 
 const DUE_MS = Date.parse('2026-01-10T02:00:00Z');
-const HOUR_MS = 3_600_000;
 const spec = { selector: 'env=prod', schedule: { cron: '0 3 * * *', zone: 'Europe/Berlin' }, isPaused: false };
 const activeSinceMs = Date.parse('2026-01-01T00:00:00Z');
 const policy = { name: 'off-site', project: 'default', spec, activeSinceMs, lastRun: null };

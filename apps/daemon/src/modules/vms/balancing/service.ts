@@ -1,9 +1,11 @@
 /** Automatic balancing: the loop that plans migrations, and the conditions under which no VM moves. See DESIGN.md. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { BalancingMode, PlanRebalanceOutput } from '@quorate/core/api/placement';
 import { isTaskOpen } from '@quorate/core/api/tasks';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { getTaskSubject } from '@quorate/core/tasks/task-jobs';
+import { MINUTE_MS } from '@quorate/core/units';
 import { runLoop } from '@quorate/kit/loop';
 import type { ServiceContext } from '../../../platform/context';
 import { actAs } from '../../../platform/operations/definition';
@@ -19,7 +21,6 @@ import { createRounds, type Migration, type RoundDeps } from './rounds';
 type BalancingDeps = VmsDeps &
   Pick<ServiceContext, 'observer' | 'operations'> & { readonly publishProblems: PublishProblems };
 
-const MINUTE_MS = 60_000;
 const MIN_UPTIME_MS = 5 * MINUTE_MS;
 /** How long a VM stays on its host after any migration. */
 const COOLDOWN_MS = 30 * MINUTE_MS;

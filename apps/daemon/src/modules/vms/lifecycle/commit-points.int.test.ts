@@ -1,4 +1,5 @@
 /** Cancels each VM operation before and after its commit point, against real etcd and with fake nodes. */
+
 import { randomUUID } from 'node:crypto';
 import { registerMigrationLimits } from '@quorate/agent/vms/migration-slots';
 import { projectKind } from '@quorate/core/api/projects';
@@ -9,6 +10,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { parseOvf } from '@quorate/core/ova/ovf';
 import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
 import { volumeCalls } from '@quorate/core/storage/pool-calls';
+import { MIB } from '@quorate/core/units';
 import { firmwareCalls } from '@quorate/core/vms/firmware';
 import { migrationCalls } from '@quorate/core/vms/migration-calls';
 import { seedCalls } from '@quorate/core/vms/seed-calls';
@@ -35,7 +37,6 @@ const CONTEXT = { actor: { name: 'ada' }, signal };
 const WEB = { name: 'web' };
 const CONFIRMED = { ...WEB, confirm: 'web' };
 const ID = randomUUID();
-const MIB = 2 ** 20;
 const toDisk = (name: string) =>
   ({ volume: { pool: SHARED_POOL, name, format: 'qcow2' }, sizeBytes: MIB, image: null }) as const;
 const SPEC: VmSpec = {

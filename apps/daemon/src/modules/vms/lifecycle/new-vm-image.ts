@@ -9,6 +9,7 @@ import { resolveImageName } from '@quorate/core/catalog/public-images';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { toBytes } from '@quorate/core/resources/size';
 import { advice, joinAdvice, step } from '@quorate/core/steps/advice';
+import { MIB } from '@quorate/core/units';
 import type { VmSpec } from '@quorate/core/vms/vm';
 import { getDefaultSize } from '@quorate/core/vms/vm-defaults';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
@@ -26,8 +27,6 @@ export type NewVmImage = Pick<UsableImage, 'defaults' | 'kind' | 'name' | 'virtu
   readonly sizeBytes: number | null;
 };
 type NewVm = { readonly project: string; readonly request: VmRequestSpec; readonly nodes: PlacementState['nodes'] };
-
-const MIB = 2 ** 20;
 
 /**
  * Returns a ready image of the given kind, with its full name. `name` resolves in `project`.

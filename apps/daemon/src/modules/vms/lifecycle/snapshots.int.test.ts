@@ -1,5 +1,7 @@
 /** Tests the plan of a revert, against etcd and with a fake node. */
+
 import { randomUUID } from 'node:crypto';
+import { GIB } from '@quorate/core/units';
 import { VmSpecSchema } from '@quorate/core/vms/vm';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
@@ -9,7 +11,6 @@ import { dryRun } from '../plans/dry-run';
 import { fakeNode, SHARED_POOL, startReplica } from '../testing/fake-nodes';
 
 const { signal } = new AbortController();
-const GIB = 2 ** 30;
 const MEMORY = {
   volumeName: 'memory.raw',
   storedBytes: GIB,

@@ -1,6 +1,7 @@
 import { DEFAULT_NETWORK } from '@quorate/core/networks/network';
 import { simulateNodeFailure } from '@quorate/core/placement/node-failure';
-import { buildCluster, buildNode, buildVm, GIB } from '@quorate/core/placement/testing/placement-cluster';
+import { buildCluster, buildNode, buildVm } from '@quorate/core/placement/testing/placement-cluster';
+import { GIB } from '@quorate/core/units';
 import { expect, it, vi } from 'vitest';
 import type { VmsDeps } from '../state/deps';
 import { addFailoverChecks } from './failover-checks';

@@ -1,10 +1,12 @@
 /** Tests how VMs are placed, against real etcd and with fake nodes. */
+
 import { createHash } from 'node:crypto';
 import { PlanVmImportInputSchema } from '@quorate/core/api/vm-import';
 import { vmKind } from '@quorate/core/api/vms';
 import { parseOvf } from '@quorate/core/ova/ovf';
 import { buildOvf } from '@quorate/core/ova/testing/ovf-fixtures';
 import { exampleCephState } from '@quorate/core/storage/example-state';
+import { MIB } from '@quorate/core/units';
 import { type ServiceEtcd, startServiceEtcd } from '@quorate/etcd/testing/start-service-etcd';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import type * as z from 'zod';
@@ -14,7 +16,6 @@ import { createClaimsStore } from '../leases/claims-store';
 import { fakeNode, startReplica } from '../testing/fake-nodes';
 
 const { signal } = new AbortController();
-const MIB = 2 ** 20;
 
 let server: ServiceEtcd;
 beforeAll(async () => {

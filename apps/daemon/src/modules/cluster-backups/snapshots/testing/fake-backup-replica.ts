@@ -2,6 +2,7 @@ import type { BackupState } from '@quorate/core/cluster-backups/snapshots/catalo
 import { toRulesText } from '@quorate/core/cluster-backups/snapshots/rules-text';
 import { BackupRulesSchema } from '@quorate/core/config/backup-schema';
 import type { QuorateEvent } from '@quorate/core/events/event';
+import { HOUR_MS } from '@quorate/core/units';
 import type { TestEtcd } from '@quorate/etcd/testing/start-test-etcd';
 import { systemClock } from '@quorate/kit/clock';
 import { silentLogger } from '@quorate/kit/logger';
@@ -13,8 +14,6 @@ import { createIdleDetector, createScheduledBackupPass } from '../periodic';
 import { createBackupsStore } from '../store';
 import { createSnapshotCreator } from '../take-snapshot';
 import { createTestTakeDeps } from './snapshot-helpers';
-
-export const HOUR_MS = 3_600_000;
 
 /** Creates a fake replica that backs up a test etcd. Tests advance its clock and run its schedule passes manually. */
 export const createFakeBackupReplica = (
