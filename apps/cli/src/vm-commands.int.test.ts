@@ -173,19 +173,11 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
       failure: null,
     });
     expect(await bootCount('web')).toBe(2);
-    // The hint comes from the node and passes through the job record.
-    const hint = /to fix:? +Set these values with/i;
-    expect(await errorOutput('vm snapshot revert web clean --yes')).toMatch(hint);
-    const jobId = (await getStatus('web')).failure?.jobId;
-    for (const text of [
-      await errorOutput(`job wait ${jobId}`),
-      await outputOf(`job show ${jobId}`),
-      await outputOf('vm show web'),
-    ])
-      expect(text).toMatch(hint);
-    expect(await (await restRequest('GET', `/v1/jobs/${jobId}`)).json()).toMatchObject({
-      error: { code: 'VM_STATE', hint: expect.stringContaining('Set these values') },
-    });
+    // The request is rejected before it becomes a job.
+    expect(await errorOutput('vm snapshot revert web clean --yes')).toContain(
+      'Change the size with "quorate vm set web --cpus 1 --memory 16MiB"',
+    );
+    expect((await getStatus('web')).failure).toBeNull();
     await outputOf('vm snapshot delete web clean --yes');
     expect(await countVolumes('memory')).toBe(0);
   });

@@ -39,7 +39,10 @@ test.describe('the Certificates page', () => {
   });
 
   test('shows help in a tooltip, until Escape is pressed', async ({ page }) => {
-    await page.getByLabel(/^About /).first().hover();
+    await page
+      .getByLabel(/^About /)
+      .first()
+      .hover();
     await expect(page.getByRole('tooltip')).toHaveText(/\w/);
     await page.keyboard.press('Escape');
     await expect(page.getByRole('tooltip')).toBeHidden();

@@ -34,7 +34,7 @@ describe('formatDatabaseUsage', () => {
         'estimated to be full in 2 d, based on growth over the last 24 hours',
         '',
         'MEMBER  DATABASE  QUOTA USED',
-        'n0       1.8 GiB         87%',
+        'n0      1.76 GiB         87%',
         'b2             -           -',
         '',
         'DATA    RECORDS     SIZE   BUDGET  OLDEST',

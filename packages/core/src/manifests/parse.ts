@@ -3,6 +3,7 @@
 import * as z from 'zod';
 import type { FieldPath, ManifestProblem } from '../api/manifests';
 import { AppError } from '../errors/app-error';
+import { formatBytes } from '../text/format';
 import { readYamlDocuments, SecretReference } from './read-yaml';
 
 /** The limit for the text of all manifest files together, and for their size once aliases are resolved. */
@@ -54,7 +55,7 @@ export const parseManifestFiles = (files: readonly ManifestFile[], secrets: Secr
     expandedSize += 8 + String(path.at(-1)).length + (typeof value === 'string' ? value.length : 0);
     if (expandedSize > MAX_MANIFEST_TEXT_BYTES)
       throw new AppError('INVALID_INPUT', {
-        message: `the manifests expand beyond the limit of ${(MAX_MANIFEST_TEXT_BYTES / 2 ** 20).toFixed(1)} MiB when their YAML aliases are resolved`,
+        message: `the manifests expand beyond the limit of ${formatBytes(MAX_MANIFEST_TEXT_BYTES)} when their YAML aliases are resolved`,
         hint: 'Remove nested or repeated aliases (*name). If there are none, apply the manifests in several sets.',
       });
     if (path.length > MAX_DEPTH) {

@@ -62,9 +62,10 @@ export const getSavedMemoryLimits = (memoryBytes: number): { pauseAtBytes: numbe
 /** Throws `VM_STATE` if a VM's vCPU count or memory size was edited since a snapshot saved its memory. */
 export const requireSameSize = (spec: VmSpec, snapshot: string, { cpus, sizeBytes }: SnapshotMemory): void => {
   if (cpus === spec.cpus && possibleMemorySizes(spec.memoryBytes).includes(sizeBytes)) return;
-  const size = `${pluralize(cpus, 'vCPU')} and ${withoutPadding(sizeBytes) / MIB} MiB of memory`;
+  const mebibytes = withoutPadding(sizeBytes) / MIB;
+  const size = `${pluralize(cpus, 'vCPU')} and ${mebibytes} MiB of memory`;
   throw new AppError('VM_STATE', {
     message: `snapshot ${snapshot} includes memory, so VM ${spec.name} must have its earlier size of ${size}`,
-    hint: advice`Change the size with ${step('edit-vm', spec.name)}, and then revert the VM.`,
+    hint: advice`Change the size with ${step('edit-vm', spec.name, `--cpus ${cpus} --memory ${mebibytes}MiB`)}, and then revert the VM.`,
   });
 };

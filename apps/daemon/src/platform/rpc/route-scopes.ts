@@ -27,6 +27,7 @@ export const SCOPED_ADMIN_ROUTES: ReadonlySet<string> = new Set([
   'PUT /v1/projects/{name}',
   'PATCH /v1/projects/{name}/metadata',
   'DELETE /v1/projects/{name}',
+  'POST /v1/network-plans',
   'POST /v1/networks',
   'PATCH /v1/networks/{name}',
   'PATCH /v1/networks/{name}/metadata',
