@@ -40,9 +40,9 @@ const getVm = async (name: string): Promise<Vm> => JSON.parse(await outputOf(`vm
 const getStatus = async (name: string) => (await getVm(name)).status;
 const listVmNames = async (): Promise<string[]> =>
   JSON.parse(await outputOf('vm list --json')).items.map(({ metadata }: Vm) => metadata.fullName);
-const countVolumes = async (name: string) =>
-  (await readdir(host.dataDir, { recursive: true })).filter((file) => new RegExp(`/${name}-[0-9a-f]{8}-`).test(file))
-    .length;
+const listVolumes = async (name: string) =>
+  (await readdir(host.dataDir, { recursive: true })).filter((file) => new RegExp(`/${name}-[0-9a-f]{8}-`).test(file));
+const countVolumes = async (name: string) => (await listVolumes(name)).length;
 const eventTypes = async (subject: string) =>
   ((await host.call('query', 'events.list', { subject })) as { events: QuorateEvent[] }).events.map(({ type }) => type);
 /** Counts the boots of a VM by the greetings of the tiny guest in its console log. */
@@ -180,6 +180,22 @@ describe.skipIf(installedQemu === null)('quorate vm', () => {
     expect((await getStatus('web')).failure).toBeNull();
     await outputOf('vm snapshot delete web clean --yes');
     expect(await countVolumes('memory')).toBe(0);
+  });
+
+  it("shows the hint of a node's error with the failed job and with the VM", async () => {
+    await outputOf('vm create damaged --memory 16M --network none --disk 1M --no-start');
+    for (const file of await listVolumes('damaged')) await writeFile(join(host.dataDir, file), Buffer.alloc(2 ** 20));
+    // Only the node reads a disk's header, and this hint is not the default of its error code.
+    const hint = /to fix:? +Quorate does not create disk files/i;
+    expect(await errorOutput('vm resize damaged 2M')).toMatch(hint);
+    const jobId = (await getStatus('damaged')).failure?.jobId;
+    expect(await errorOutput(`job wait ${jobId}`)).toMatch(hint);
+    expect(await outputOf(`job show ${jobId}`)).toMatch(hint);
+    expect(await outputOf('vm show damaged')).toMatch(hint);
+    expect(await (await restRequest('GET', `/v1/jobs/${jobId}`)).json()).toMatchObject({
+      error: { code: 'IMAGE_INVALID', hint: expect.stringContaining('Quorate does not create disk files') },
+    });
+    await outputOf('vm delete damaged --yes');
   });
 
   it('clones a running VM without restarting it', async () => {
