@@ -107,6 +107,29 @@ scenario('a cluster shutdown runs once for all replicas, and the start in order 
   assert.equal((await cluster.api.vms.get.query({ name: 'idle' })).status.state, 'stopped');
 });
 
+scenario('a cluster shutdown stops a VM that has a job, and start order 0 starts again without quorum', async () => {
+  const cluster = await startWithVms();
+  const { api } = cluster;
+  const router = await createVm(cluster, 'router', { node: 'host-3', startOrder: 0 });
+  await api.queues.pause.mutate({ name: 'vms' });
+  const { jobId } = await api.vms.snapshot.mutate({ name: 'router', snapshot: 'clean' });
+  await assert.rejects(api.vms.stop.mutate({ name: 'router' }), hasCode('VM_BUSY'));
+  await api.clusterShutdown.start.mutate({ timeout: '40s', isEmergency: true });
+  await untilOff(cluster);
+
+  cluster.host(3).powerOn();
+  await until('the router runs', () => router.process !== null, 20 * SECOND);
+  await sleep(MINUTE);
+  assert.equal(getGuest('app').process, null);
+
+  for (const replica of cluster.replicas) replica.powerOn();
+  assert.deepEqual(await untilVmsRun(cluster, 'powered-on'), IN_ORDER);
+  assert.deepEqual((await getShutdown(cluster))?.forcedVms, ['app']);
+  await api.queues.resume.mutate({ name: 'vms' });
+  await untilEqual(async () => (await api.jobs.show.query({ id: jobId })).phase, 'succeeded');
+  assert.equal(router.bootCount, 2);
+});
+
 scenario(
   'a cluster shutdown outlives its coordinator, and VMs wait five minutes for a host that never returns',
   async () => {
