@@ -91,7 +91,7 @@ describe('manifest commands', () => {
     for (const project of ['live', 'staging']) await outputOf('apply -f - --set app', toManifest(project));
     const prune = 'apply -f - --set app --prune --yes';
     const { err } = await quorate(prune, { input: toManifest('staging'), env: { QUORATE_PROJECT: 'live' } });
-    expect(err.replace(/\s+/g, ' ')).toContain('no existing resource of project live');
+    expect(err.replace(/\s+/g, ' ')).toContain('the whole set app in project live');
     await outputOf('apply --diff -f -', toManifest('live'));
     expect(await outputOf(prune, document('Project', 'live', ''))).toContain('Done: 1 deleted, 1 unchanged.');
   });

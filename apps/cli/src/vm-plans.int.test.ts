@@ -1,6 +1,7 @@
 // Tests the plans of actions on VMs, and the confirmations that show them.
 
 import type { VmAction } from '@quorate/core/api/vm-plans';
+import type { CreateVmInput } from '@quorate/core/api/vms';
 import { beforeAll, expect, it } from 'vitest';
 import { useSimulatedReplica } from './testing/simulated-replica';
 
@@ -95,4 +96,22 @@ it('shows a plan only to a developer of the project', async () => {
   const asMember = async (line: string) => (await runRemote(line, { env: { QUORATE_TOKEN: token.plaintext } })).err;
   expect(await asMember('vm delete app.shop')).toContain('app.shop: The VM is deleted with 1 disk.');
   expect(await asMember('vm delete web --project default')).toContain('FORBIDDEN');
+});
+
+it('plans the pool and the high availability of a new VM as its creation does', async () => {
+  const { api } = getCluster();
+  const planStorage = (spec: CreateVmInput['spec']) => api.vms.planStorage.query({ metadata: { name: 'new' }, spec });
+  await api.pools.update.mutate({ name: 'shared', spec: { default: true } });
+  expect(await planStorage({})).toEqual({ defaultPool: 'shared', ha: true, haPool: 'shared', haRejection: null });
+  const placement = { requiredNodeSelectors: ['zone=moon'] };
+  expect(await planStorage({ placement })).toMatchObject({ defaultPool: null, ha: false });
+  expect(await planStorage({ ha: false })).toMatchObject({ defaultPool: 'shared', ha: false, haRejection: null });
+  for (const [spec, reason] of [
+    [{ disks: [{}, { pool: 'local' }] }, 'local is not shared'],
+    [{ devices: [{ name: 'ssd' }] }, 'hardware cannot fail over'],
+  ] satisfies [CreateVmInput['spec'], string][])
+    expect(await planStorage(spec)).toMatchObject({
+      ha: false,
+      haRejection: { message: expect.stringContaining(reason) },
+    });
 });

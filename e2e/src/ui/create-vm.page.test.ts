@@ -148,6 +148,21 @@ test.describe('the Create VM page', () => {
     await create.waitFor();
   });
 
+  test('shows and sends the high availability that the server plans', async ({ page, vmsPage, replica }) => {
+    const requests = await replica.spy('vms.create', CREATED);
+    await replica.api.pools.update.mutate({ name: 'shared', spec: { default: true } });
+    const ha = page.getByRole('checkbox', { name: /^High availability/ });
+    await openForm(page, { isAdvanced: true });
+    await expect(ha).toBeChecked();
+    await field(page, 'Required host labels').fill('zone=moon');
+    await expect(ha).not.toBeChecked();
+    await field(page, 'Required host labels').clear();
+    await expect(ha).toBeChecked();
+    await vmsPage.press('Create and start');
+    await expect.poll(() => requests).toMatchObject([{ spec: { ha: true } }]);
+    await replica.api.pools.update.mutate({ name: 'shared', spec: { default: false } });
+  });
+
   test('sends a request again after a lost response, and then shows the password and the warnings', async ({
     page,
     vmsPage,

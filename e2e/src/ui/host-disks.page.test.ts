@@ -3,6 +3,7 @@
 import { expect, type Page } from '@playwright/test';
 import { exampleHostReport } from '@quorate/core/api/example-host-report';
 import type { ListHostDisksOutput } from '@quorate/core/api/host-disks';
+import { AppError } from '@quorate/core/errors/app-error';
 import type { Disk, SystemMirror } from '@quorate/core/hosts/disks';
 import { selectAction } from '../pages/action-menu';
 import { resetAndGoTo } from '../pages/all-pages';
@@ -174,5 +175,35 @@ test.describe('the disks of a host', () => {
     await page.getByRole('textbox', { name: 'Export' }).fill('nas:/srv/vms');
     await submit(page, 'Mount and create');
     await expect(page.getByText('n3: the host is offline')).toBeVisible();
+  });
+
+  test('say before the confirmation why a pool cannot be erased, until the cause is gone', async ({
+    page,
+    replica,
+  }) => {
+    await replica.patch('hostDisks.checkDeletePool', (_, { name, pool, eraseFiles }) => {
+      if (!eraseFiles) throw new AppError('IN_USE', { message: 'the pool still contains files' });
+      return { name, pool, path: '/srv/safe' };
+    });
+    await resetAndGoTo(page, TAB);
+    await selectAction(page, 'safe', 'Delete and erase…');
+    const dialog = page.getByRole('alertdialog');
+    await expect(dialog).toContainText('The pool still contains files');
+    await dialog.getByRole('textbox').fill('safe');
+    await expect(dialog.getByRole('button', { name: 'Delete and erase' })).toBeDisabled();
+    await dialog.getByRole('checkbox', { name: /Also erase files/ }).check();
+    await expect(dialog.getByRole('button', { name: 'Delete and erase' })).toBeEnabled();
+  });
+
+  test('say before the confirmation that an NFS pool is in use', async ({ page, replica }) => {
+    await replica.patch('pools.checkDelete', () => {
+      throw new AppError('IN_USE', { message: 'storage pool nas contains the disks of web1' });
+    });
+    await resetAndGoTo(page, TAB);
+    await selectAction(page, 'nas', 'Unmount on all hosts…');
+    const dialog = page.getByRole('alertdialog');
+    await expect(dialog).toContainText('contains the disks of web1');
+    await dialog.getByRole('textbox').fill('nas');
+    await expect(dialog.getByRole('button', { name: 'Delete and unmount' })).toBeDisabled();
   });
 });

@@ -152,3 +152,22 @@ test.describe('projects', { tag: '@extended' }, () => {
     await expect(page.getByRole('link', { name: 'web1' })).toBeVisible();
   });
 });
+
+test.describe('a member of two projects', () => {
+  test.use({ replicaOptions: { runsVms: true } });
+
+  test('sees which of the selected VMs Protect leaves out', async ({ openPage, replica }) => {
+    await replica.api.projects.create.mutate({ metadata: { name: 'shop' }, spec: { pools: ['*'] } });
+    await replica.createVm('web', { powerState: 'stopped' });
+    await replica.createVm('app', { powerState: 'stopped' }, { project: 'shop' });
+    const projectRoles = { shop: 'developer', default: 'viewer' } as const;
+    const { plaintext } = await replica.api.access.tokens.create.mutate({ name: 'dev', role: 'member', projectRoles });
+    const { page } = await openPage({});
+    await page.goto(`${replica.url}/vms#token=${plaintext}`);
+    await page.getByLabel('Current project').selectOption({ label: 'All projects' });
+    await page.getByLabel('Select all 2 listed').check();
+    await createVmsPage(page).press('Protect…');
+    await expect(page.getByRole('list', { name: 'Left out' })).toContainText(/web.*role/);
+    await expect(page.getByRole('list', { name: 'Plan' }).getByRole('listitem')).toHaveText([/^app/]);
+  });
+});

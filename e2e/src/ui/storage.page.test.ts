@@ -128,4 +128,17 @@ test.describe('pools and images', () => {
     await vmsPage.press('Delete catalog');
     await expect(page.getByRole('row', { name: /^inhouse/ })).toHaveCount(0);
   });
+
+  test('adds an image as a raw disk', async ({ page, vmsPage, replica }) => {
+    const inputs = await replica.spy('images.create', { name: 'data', jobId: '01aaaaaaaaaaaaaaa' });
+    await resetAndGoTo(page, '/images?new=1');
+    await vmsPage.press('Continue');
+    const dialog = page.getByRole('dialog');
+    await dialog.getByRole('radio', { name: 'Download from a URL' }).check();
+    await dialog.getByRole('textbox', { name: 'URL' }).fill('https://images.example/data.img');
+    await dialog.getByRole('textbox', { name: 'Checksum' }).fill('a'.repeat(64));
+    await dialog.getByRole('checkbox', { name: /format to raw/ }).check();
+    await dialog.getByRole('button', { name: 'Add', exact: true }).click();
+    await expect.poll(() => inputs).toMatchObject([{ metadata: { name: 'data' }, spec: { format: 'raw' } }]);
+  });
 });

@@ -313,9 +313,13 @@ const deletePoolCommand: CommandFactory = (run) =>
           });
         const action = sanitizeLine(`erase its disks on ${name} (${mount.disks.join(', ') || 'none are present'})`);
         const operation = `erasing storage pool ${pool}`;
-        if (!yes) await confirm(session, { expected: pool, operation, action, pastParticiple: 'erased' });
+        const input = { name, pool, uuid: mount.source, eraseFiles };
+        if (!yes) {
+          await client.request(DiskPoolOutputSchema, (api, call) => api.hostDisks.checkDeletePool.query(input, call));
+          await confirm(session, { expected: pool, operation, action, pastParticiple: 'erased' });
+        }
         const result = await client.request(DiskPoolOutputSchema, (api, call) =>
-          api.hostDisks.deletePool.mutate({ name, pool, uuid: mount.source, eraseFiles }, call),
+          api.hostDisks.deletePool.mutate(input, call),
         );
         printResult(session, result, () => `Deleted storage pool ${pool} from ${name}.\n`);
       }),

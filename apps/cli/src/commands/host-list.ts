@@ -2,6 +2,7 @@
 
 import { type Host, HostSchema, ListHostsOutputSchema, NamedHostSchema } from '@quorate/core/api/hosts';
 import { nodeKind } from '@quorate/core/api/nodes';
+import { HOST_STATE_LABELS } from '@quorate/core/hosts/host-state';
 import { describeUpdates } from '@quorate/core/hosts/updates';
 import { withForms } from '../usage/forms';
 import { formatTimestamp } from '../view/format';
@@ -14,9 +15,9 @@ import { listNodeDetails } from './node';
 const formatRoles = ({ isReplica, isNode }: Host): string =>
   [...(isReplica ? ['control plane'] : []), ...(isNode ? ['VMs'] : [])].join(', ');
 
-const formatState = ({ isOnline, problem }: Host): string => {
-  if (!isOnline) return 'offline';
-  return problem === null ? 'online' : 'online, not managed';
+const formatState = ({ isOnline, state = isOnline ? 'online' : 'down', problem }: Host): string => {
+  const label = HOST_STATE_LABELS[state].replace(/^[A-Z](?=[a-z])/, (letter) => letter.toLowerCase());
+  return isOnline && problem !== null ? `${label}, not managed` : label;
 };
 
 const listCommand = defineListCommand({

@@ -8,18 +8,16 @@ import {
   type ManifestProblem,
   type PlanManifestInput,
   PlanManifestInputSchema,
-  type PlannedResource,
 } from '@quorate/core/api/manifests';
 import { toConsequencesError } from '@quorate/core/consequences/confirmation';
 import { AppError } from '@quorate/core/errors/app-error';
 import { getDocumentProject, locateProblem, type ParsedDocument, type Problem } from '@quorate/core/manifests/parse';
 import {
   countActions,
-  findWhollyPrunedProject,
+  findPruneProblem,
   isChanged,
   isDestructive,
   isSamePlan,
-  prunesWholeSet,
   toInitialState,
   toResourceKey,
 } from '@quorate/core/manifests/plan-review';
@@ -152,28 +150,11 @@ const planManifests = async (session: Session, options: PlanOptions) => {
   const plan = await requestPlan();
   const isValid = plan.problems.every(({ code }) => code === 'DATA_LOSS_NOT_ALLOWED');
   if (set !== undefined && isValid) {
-    await rejectPruneOfWholeSet(session, set, plan.resources);
-    rejectPruneOfWholeProject(set, plan.resources);
+    const problem = await findPruneProblem(set, plan.resources, () => exportDocuments(session, { set }));
+    if (problem !== null) throw new AppError('INVALID_INPUT', problem);
   }
   if (plan.problems.length > 0) throw new ManifestError(plan.problems.map(locate));
   return { client, input, plan, requestPlan, locate };
-};
-
-const rejectPruneOfWholeSet = async (session: Session, set: string, resources: readonly PlannedResource[]) => {
-  if (!(await prunesWholeSet(resources, () => exportDocuments(session, { set })))) return;
-  throw new AppError('INVALID_INPUT', {
-    message: `the manifests contain no resource of the set ${set}, so --prune would delete the whole set`,
-    hint: 'Check the files and the name of the set. If both are correct, apply the manifests once without --prune.',
-  });
-};
-
-const rejectPruneOfWholeProject = (set: string, resources: readonly PlannedResource[]): void => {
-  const project = findWhollyPrunedProject(resources);
-  if (project === null) return;
-  throw new AppError('INVALID_INPUT', {
-    message: `the manifests contain no existing resource of project ${project}, so --prune would delete the whole set ${set} in that project`,
-    hint: 'Check the files and the selected project. To delete the last resources of a set, use "quorate delete -f".',
-  });
 };
 
 const applyManifests = async (session: Session, options: ApplyOptions): Promise<void> => {

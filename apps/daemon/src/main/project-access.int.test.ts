@@ -241,6 +241,7 @@ describe.skipIf(installedQemu === null)('project isolation', { timeout: 180_000 
       'sshKeys.list',
       'safety.get',
       'vms.summary',
+      'vms.planStorage',
       'history.vm',
       'vms.activity',
       'vms.consoleLog',

@@ -25,9 +25,18 @@ type DeleteResourceDialogProps = {
 /** Asks the server whether it would delete a resource. `rejection` shows why not. A kind of null checks nothing. */
 export const useDeleteCheck = (kind: CheckedKind | null, name: string) => {
   const api = useApi();
+  return useRejection({ kind, name }, kind && (() => api[kind].checkDelete.query({ name })));
+};
+
+/** Like `useDeleteCheck`, for any query that fails as the deletion would. It runs again when `params` change. */
+export const useRejection = (
+  params: Readonly<Record<string, unknown>> & { readonly name: string },
+  check: (() => Promise<unknown>) | null,
+) => {
+  const { name } = params;
   const { isLoading, error } = useQuery({
-    queryKey: derivedQueryKey([['checkDelete']], { kind, name }),
-    queryFn: kind === null ? skipToken : () => api[kind].checkDelete.query({ name }),
+    queryKey: derivedQueryKey([['checkDelete']], params),
+    queryFn: check ?? skipToken,
     // The check would fail after the deletion, while the dialog is still closing.
     staleTime: Number.POSITIVE_INFINITY,
     gcTime: 0,

@@ -1,4 +1,5 @@
 import type { Node } from '@quorate/core/api/nodes';
+import { acceptsNewVms } from '@quorate/core/nodes/node';
 import { formatList } from '../lib/format';
 import { pageLink } from '../lib/page-link';
 import { getFullName } from '../lib/resources';
@@ -9,7 +10,7 @@ import { PageLink } from './page-link';
 
 /** Explains why no node can run VMs and how to fix that. Renders nothing if a ready node has QEMU. */
 export const NoUsableNodeNotice = ({ nodes }: { readonly nodes: readonly Node[] }) => {
-  if (nodes.some(({ status }) => status.state === 'ready' && status.qemuVersion !== null)) return null;
+  if (nodes.some(acceptsNewVms)) return null;
   const nodesWithoutQemu = nodes.filter(({ status }) => status.qemuVersion === null).map(getFullName);
   if (nodes.length === 0)
     return (

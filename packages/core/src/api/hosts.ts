@@ -1,6 +1,7 @@
 /** The API of host management. A host is the server of a replica, a node or both, and has their name. */
 import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
+import { HOST_STATE_LABELS, type HostState } from '../hosts/host-state';
 import { PackageUpdateSchema } from '../hosts/updates';
 import { CONSENT_FIELD } from './consequences';
 import { HostReportSchema } from './host-service';
@@ -13,6 +14,10 @@ export const HostSchema = z.object({
   isReplica: z.boolean(),
   isNode: z.boolean(),
   isOnline: z.boolean(),
+  state: z
+    .enum(Object.keys(HOST_STATE_LABELS) as HostState[])
+    .optional()
+    .describe('The most severe state of the replica and the node. Version 0.6.0 omits it.'),
   quorateVersion: z.string().nullable().describe("The version that the host's replica or agent runs, if it is known."),
   problem: z.string().nullable().describe('Why Quorate cannot manage the host now, or null if it can.'),
   report: HostReportSchema.nullable().describe('The last report of the host. It is outdated if `problem` is set.'),

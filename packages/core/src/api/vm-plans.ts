@@ -4,10 +4,12 @@ import * as z from 'zod';
 import { AppError } from '../errors/app-error';
 import { isErrorCode } from '../errors/codes';
 import { JobErrorSchema } from '../jobs/job-error-schema';
+import { stepsOf } from '../steps/advice';
 import { ComputeNameSchema, FullNameSchema } from '../vms/vm';
 import { VmBackupDestinationSchema } from './vm-backups';
 import { VmDiskInputSchema } from './vm-disks';
-import { CloneVmInputSchema, CreateVmSnapshotInputSchema, UpdateVmInputSchema } from './vms';
+import { VmRequestSpecSchema } from './vm-spec';
+import { CloneVmInputSchema, CreateVmInputSchema, CreateVmSnapshotInputSchema, UpdateVmInputSchema } from './vms';
 
 export const MAX_PLANNED_VMS = 100;
 
@@ -48,6 +50,13 @@ export const VmPlanSchema = z.object({
 });
 export type VmPlan = z.infer<typeof VmPlanSchema>;
 
+export const toRejection = ({ code, message, hint, steps }: AppError): VmPlan['rejection'] => ({
+  code,
+  message,
+  hint,
+  ...stepsOf({ steps }),
+});
+
 /** Returns the error with which the request would fail. A code of a later version becomes `CONFLICT`. */
 export const toRejectionError = ({ code, ...texts }: NonNullable<VmPlan['rejection']>): AppError =>
   new AppError(isErrorCode(code) ? code : 'CONFLICT', texts);
@@ -55,3 +64,17 @@ export const toRejectionError = ({ code, ...texts }: NonNullable<VmPlan['rejecti
 export const VmActionPlanSchema = z.object({
   vms: z.array(VmPlanSchema).describe('Each VM is planned as if the action were applied only to that VM.'),
 });
+
+/** The name only selects the project. Unlike a creation, the plan needs no disk sizes. */
+export const PlanVmStorageInputSchema = z.strictObject({
+  metadata: CreateVmInputSchema.shape.metadata,
+  spec: VmRequestSpecSchema,
+});
+
+export const VmStoragePlanSchema = z.object({
+  defaultPool: z.string().nullable().describe("The cluster's default pool if the VM can use it, and otherwise null."),
+  ha: z.boolean().describe('Whether the VM would get high availability.'),
+  haPool: z.string().nullable().describe('The pool that the VM would use with high availability.'),
+  haRejection: VmPlanSchema.shape.rejection.describe('Why the VM cannot have high availability, or null if it can.'),
+});
+export type VmStoragePlan = z.infer<typeof VmStoragePlanSchema>;

@@ -1,6 +1,7 @@
 /** Describes the actions of the audit log in words, for the activity of a VM and for the dashboard's log. */
-import { isSettingKey } from '../config/cluster-settings';
+import { isSettingKey, SETTING_KEYS } from '../config/cluster-settings';
 import { getSettingField } from '../config/setting-labels';
+import { listWordsOutside } from '../text/search-words';
 import type { AuditEntry } from './entry';
 
 type Request = Pick<AuditEntry, 'action' | 'input'>;
@@ -28,6 +29,9 @@ const SUMMARIES: Readonly<Record<string, string>> = {
   'vmBackups.create': 'Back up',
 };
 
+const FORCED_STOP = 'Power off';
+const MANIFEST_ORIGIN = '(from a manifest)';
+
 /** Converts the last part of a name, such as `vms.undoRestore` or `vm.backed-up`, to "Undo restore" or "Backed up". */
 export const toTitle = (name: string): string =>
   name
@@ -38,7 +42,7 @@ export const toTitle = (name: string): string =>
 
 /** Returns what a request asked for, without the kind of resource, such as "Shut down" or "Create". */
 export const summarizeRequest = ({ action, input }: Request): string => {
-  if (action === 'vms.stop' && JSON.parse(input)?.force === true) return 'Power off';
+  if (action === 'vms.stop' && JSON.parse(input)?.force === true) return FORCED_STOP;
   return SUMMARIES[action] ?? toTitle(action.split('.').slice(-2).join('.'));
 };
 
@@ -68,6 +72,14 @@ export const describeEntry = (entry: Request & Pick<AuditEntry, 'after'>): strin
   const { action, input, after } = entry;
   const changedKeys = action === 'settings.update' ? Object.keys(JSON.parse(after ?? '{}')).filter(isSettingKey) : [];
   const settings = changedKeys.map((key) => ` ${getSettingField(key).label}`).join(',');
-  const origin = JSON.parse(input)?.fromManifest === true ? ' (from a manifest)' : '';
+  const origin = JSON.parse(input)?.fromManifest === true ? ` ${MANIFEST_ORIGIN}` : '';
   return `${describeActionKind(action)}: ${summarizeRequest(entry)}${settings}${origin}`;
+};
+
+/** Returns the words of a text that a matching entry stores, because `describeEntry` cannot have added them. */
+export const listStoredEntryWords = (text = ''): string[] => {
+  const labels = SETTING_KEYS.map((key) => getSettingField(key).label);
+  const phrases = [...Object.values(SUMMARIES), ...Object.values(NOUNS), ...labels, FORCED_STOP, MANIFEST_ORIGIN];
+  // The title has "policy" for the router `policies`.
+  return listWordsOutside(text, phrases).map((word) => word.replace(/y$/, ''));
 };

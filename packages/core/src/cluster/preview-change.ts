@@ -1,7 +1,6 @@
 /** Previews how removing or promoting a member would change quorum and failure tolerance, and whether that is safe. */
 
 import { AppError } from '../errors/app-error';
-import { step } from '../steps/advice';
 import { REVOKE_EXPORT_NOTICE } from '../text/pool-access';
 import { outageCause } from './outage-summary';
 import { type QuorumMember, reportQuorum, withSlowAsDown } from './quorum';
@@ -127,7 +126,7 @@ const describeConsequences = (member: QuorumMember, { before, after, verdict }: 
   lines.push(
     member.role === 'learner'
       ? "The host's certificates are revoked immediately."
-      : `The host's certificates are revoked immediately. Like every voter, it stores the CA key and the cluster key. If untrusted people could read its disk, run ${step('rotate-ca')} and ${step('rotate-cluster-key')} afterward.`,
+      : "The host's certificates are revoked immediately. Like every voter, it stores the CA key and the cluster key. If untrusted people could read its disk, rotate the CA and the cluster key afterward.",
   );
   lines.push(REVOKE_EXPORT_NOTICE);
   lines.push(`To return to the cluster, ${displayName(member)} must join again. The data on its disk is not deleted.`);

@@ -88,7 +88,7 @@ export const hostErrors = {
     http: 409,
     trpc: 'CONFLICT',
     exit: 69,
-    remedy: advice`Only a dead host can be replaced. Power off the host, and wait until ${step('list-hosts')} shows it as offline.`,
+    remedy: advice`Only a dead host can be replaced. Power off the host, and wait until ${step('list-hosts')} shows it as down.`,
   },
   HOST_REPLACEMENT_INCOMPLETE: {
     http: 409,

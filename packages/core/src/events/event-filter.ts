@@ -1,4 +1,5 @@
 /** Filters events. The daemon uses the filter to search the event log, and the dashboard applies it to live events. */
+import { listWordsOutside } from '../text/search-words';
 import { EVENT_SENTENCES } from './describe-event';
 import { EVENT_TYPES, type EventType, type QuorateEvent } from './event';
 
@@ -38,6 +39,12 @@ export const eventMatcher = (filter: EventFilter): ((event: QuorateEvent) => boo
 export const expandTypes = (list: string): readonly EventType[] => {
   const desired = list.split(',');
   return EVENT_TYPES.filter((type) => desired.some((name) => name === type || type.startsWith(`${name}.`)));
+};
+
+/** Returns the words of a text that no event's sentence contains, and that a matching event therefore stores. */
+export const listStoredEventWords = (text = ''): string[] => {
+  const sentences = Object.values(EVENT_SENTENCES).map(({ before = '', after }) => `${before} ${after}`);
+  return listWordsOutside(text, sentences);
 };
 
 const toSearchText = ({ type, subject, detail, event_src_id: replica }: QuorateEvent): string => {

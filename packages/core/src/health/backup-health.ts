@@ -5,6 +5,7 @@ import type { ContinuousStatus } from '../cluster-backups/snapshots/continuous';
 import type { ObjectLockStatus } from '../cluster-backups/snapshots/object-lock-status';
 import type { Retention } from '../cluster-backups/snapshots/retention';
 import type { KitProblem } from '../cluster-restore/recovery/kit';
+import type { Wording } from '../steps/advice';
 
 export type BackupHealth = {
   /** The replicas whose latest backup attempt failed. */
@@ -12,7 +13,7 @@ export type BackupHealth = {
     readonly name: string;
     readonly code: string;
     readonly message: string;
-    readonly hint?: string | undefined;
+    readonly hint?: Wording | undefined;
     readonly failuresInRow: number;
     readonly atMs: number;
   }[];
@@ -25,7 +26,7 @@ export type BackupHealth = {
     /** The location of the object store. Empty for a ping. */
     readonly place: string;
     readonly message: string;
-    readonly hint?: string | undefined;
+    readonly hint?: Wording | undefined;
     readonly failuresInRow: number;
     readonly atMs: number;
   }[];

@@ -8,7 +8,6 @@ import { type Member, MemberIdSchema } from '../cluster/member';
 import { type LinkPair, reportPartitionedQuorum } from '../cluster/partitions';
 import { toQuorumMember } from '../cluster/quorum';
 import { QuorumReportSchema } from '../cluster/reports';
-import { step } from '../steps/advice';
 import { pluralize } from '../text/format';
 import type { HealthCheckCode } from './catalog';
 import type { HealthCheck } from './health-check';
@@ -110,11 +109,11 @@ export const formatHostedVms = (vms: readonly HostedVm[]): string => {
   return `${pluralize(vms.length, 'VM')} (${names.join(', ')}${vms.length > names.length ? ', …' : ''})`;
 };
 
-/** Says what a reboot does to the VMs of a host, and what to run first. Returns no sentence for a host without VMs. */
+/** Says what a reboot does to the VMs of a host, and what to do first. Returns no sentence for a host without VMs. */
 export const describeHostedVms = (host: string, vms: readonly HostedVm[]): string[] => {
   if (vms.length === 0) return [];
   const haNote = vms.some(({ ha }) => ha) ? ' An HA VM also crashes, and then boots on another host.' : '';
-  return [`A reboot of ${host} would stop ${formatHostedVms(vms)}.${haNote} Run ${step('drain-host', host)} first.`];
+  return [`A reboot of ${host} would stop ${formatHostedVms(vms)}.${haNote} Put the host into maintenance first.`];
 };
 
 /**

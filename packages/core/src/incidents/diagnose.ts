@@ -1,8 +1,11 @@
 /** Groups the failing health checks and the outages of VMs by their cause, and finds the incident of each group. */
+
 import type { Cause, NextStep } from '../api/incidents';
 import { buildHealthCheck } from '../health/catalog';
+import { withConfirmOffStep } from '../health/checks/vms';
 import { formatList } from '../health/format-list';
 import type { HealthCheck } from '../health/health-check';
+import { stepsOf } from '../steps/advice';
 import { capitalize, pluralize } from '../text/format';
 import {
   type Candidate,
@@ -193,7 +196,9 @@ const describeVmChecks = (checks: readonly HealthCheck[], { vms, members }: Grou
 const findFailoverStep = (vms: readonly VmOutage[], { published }: Evidence): NextStep | undefined => {
   const names = new Set(vms.map(({ vm }) => vm));
   const waiting = published.VM_HA_RESTART_FAILED?.find(({ vm, oldHost }) => oldHost !== undefined && names.has(vm));
-  return waiting && { text: waiting.reason, action: 'show-host', target: waiting.oldHost ?? null };
+  if (waiting?.oldHost === undefined) return undefined;
+  const text = withConfirmOffStep(waiting.reason, waiting.oldHost);
+  return { text: String(text), ...stepsOf(text), action: 'show-host', target: waiting.oldHost };
 };
 
 const describeGroup = (

@@ -46,32 +46,25 @@ export const listVmsToRestart = (resources: readonly PlannedResource[]): string[
     .map(({ name }) => name);
 
 /**
- * Returns true if a plan prunes resources and has no resource in common with the set. That almost always means a wrong
- * file or a wrong name of the set.
+ * Returns why a plan that prunes must not be applied, or null. A plan that keeps nothing of the set, or nothing in one
+ * of its projects, almost always comes from a wrong file, a wrong name of the set or a wrong project.
  *
  * @param readSet - Returns the export of the set. It is called only if the plan deletes a resource.
  */
-export const prunesWholeSet = async (
+export const findPruneProblem = async (
+  set: string,
   resources: readonly PlannedResource[],
   readSet: () => Promise<readonly ManifestDocument[]>,
-): Promise<boolean> => {
+): Promise<{ readonly message: string; readonly hint: string } | null> => {
   const kept = new Set(resources.filter(({ action }) => action !== 'delete').map(toResourceKey));
-  if (kept.size === resources.length) return false;
-  return !(await readSet()).some(({ kind, metadata: { name, project } }) =>
-    kept.has(
-      toResourceKey({ kind, name: project === undefined ? name : toFullName(name, project, kind.toLowerCase()) }),
-    ),
-  );
-};
-
-/**
- * Returns a project in which a plan prunes resources and keeps none, or null. Several projects can have a set with the
- * same name, and the selected project may not be that of the manifests.
- */
-export const findWhollyPrunedProject = (resources: readonly PlannedResource[]): string | null => {
-  const kept = new Set(resources.filter(({ action }) => action !== 'delete' && action !== 'create').map(findProject));
-  const pruned = resources.filter(({ action }) => action === 'delete').map(findProject);
-  return pruned.find((name) => name !== null && !kept.has(name)) ?? null;
+  if (kept.size === resources.length) return null;
+  const isWholeSet = !(await readSet()).some((document) => kept.has(toDocumentKey(document)));
+  const project = findWhollyPrunedProject(resources);
+  if (!isWholeSet && project === null) return null;
+  return {
+    message: `pruning would delete the whole set ${set}${isWholeSet ? '' : ` in project ${project}`}, because the manifest contains none of its resources`,
+    hint: 'Check the manifest, the name of the set and the selected project. If they are correct, apply the manifest once without pruning.',
+  };
 };
 
 /** Returns the state of a resource before the first round. */
@@ -105,3 +98,13 @@ export const mergeRound = (
 };
 
 const findProject = ({ kind, name, project }: PlannedResource): string | null => (kind === 'Project' ? name : project);
+
+const toDocumentKey = ({ kind, metadata: { name, project } }: ManifestDocument): string =>
+  toResourceKey({ kind, name: project === undefined ? name : toFullName(name, project, kind.toLowerCase()) });
+
+/** Several projects can have a set with the same name, and the selected project may not be that of the manifests. */
+const findWhollyPrunedProject = (resources: readonly PlannedResource[]): string | null => {
+  const kept = new Set(resources.filter(({ action }) => action !== 'delete' && action !== 'create').map(findProject));
+  const pruned = resources.filter(({ action }) => action === 'delete').map(findProject);
+  return pruned.find((name) => name !== null && !kept.has(name)) ?? null;
+};

@@ -66,7 +66,7 @@ describe('with an isolated copy', () => {
     ['db', 'copy'],
     ['db', '10.92.0.11'],
   ])('denies a connection from %s to %s', (from, to) => {
-    const message = expect.stringMatching(/VM copy is isolated.*--no-isolated/);
+    const message = expect.stringMatching(/VM copy is isolated.*end its isolation/);
     expect(explain(from, to)).toMatchObject({ isAllowed: false, steps: [{ message }], warnings: [] });
     expect(explain(from, to, { isolated: false }).isAllowed).toBe(true);
   });

@@ -14,7 +14,6 @@ import {
   type ExplainStep,
   PROXY_SOURCE,
 } from './connection-explanation';
-import { describeIsolationRemedy } from './isolation';
 import type { LoadBalancerSpec } from './load-balancer';
 import { getNatAddresses } from './network';
 import { checkDestination, describeReporters, type GuestFilter, isNodeAddress } from './network-rules';
@@ -78,7 +77,7 @@ const noRoute = (message: string): ExplainStep[] => [toStep('route', false, mess
 /** Returns the step that denies a connection of an isolated VM. */
 const denyIsolated = ({ warnings }: Query, { name, isolationWarning }: ExplainVm): ExplainStep[] => {
   if (isolationWarning !== undefined) warnings.add(`VM ${name}: ${isolationWarning}`);
-  return noRoute(`VM ${name} is isolated. ${describeIsolationRemedy(name)}`);
+  return noRoute(`VM ${name} is isolated. To connect it, end its isolation.`);
 };
 
 const hasFloatingAddress = ({ vm, nic }: Port, address: string): boolean =>

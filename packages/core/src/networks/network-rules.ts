@@ -5,7 +5,6 @@
 
 import * as z from 'zod';
 import { DEFAULT_PROJECT } from '../resources/metadata';
-import { step } from '../steps/advice';
 import { cidrContains, toHostCidr } from '../text/ip-ranges';
 import { CLOUD_METADATA_ADDRESSES } from './cloud-metadata';
 import { ALL_ADDRESSES, type ClusterHost, ClusterHostSchema } from './host-list';
@@ -275,7 +274,7 @@ export const checkDestination = (
   );
   if (protections.length > 0 && !matching.some((rule) => rule.isAllowed && rule.firstPort > 0))
     return deny(
-      `This port of the control plane, the object store, Ceph or NFS is protected.${describeReporters(protections, address)} See ${step('edit-network')}.`,
+      `This port of the control plane, the object store, Ceph or NFS is protected.${describeReporters(protections, address)} Only a rule of network ${network} that allows this port opens it.`,
     );
   const owners = hosts.filter(({ ranges }) => ranges.some(hasAddress));
   const isOpen = openings.some(
@@ -284,7 +283,7 @@ export const checkDestination = (
   if (owners.length > 0 && !isOpen && !matching.some(({ opensHosts }) => opensHosts)) {
     const name = owners.find((host) => host.name !== undefined)?.name;
     return deny(
-      `The address belongs to ${name === undefined ? 'the control plane' : `host ${name}`}. Guests reach the hosts only with a rule of network ${network} such as "allow ${address}${port === 0 ? '' : `:${port}`}". See ${step('edit-network')}.`,
+      `The address belongs to ${name === undefined ? 'the control plane' : `host ${name}`}. Guests reach the hosts only with a rule of network ${network} such as "allow ${address}${port === 0 ? '' : `:${port}`}".`,
     );
   }
   if (matching[0] === undefined)

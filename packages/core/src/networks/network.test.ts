@@ -162,7 +162,7 @@ describe('the slots and options of NICs', () => {
 
   it("keep a guest that would use Ethernet's MTU off a bridge with a smaller one", () => {
     const bridges = { bridges: ['br0'], details: [{ name: 'br0', mtu: 1_400, isVlanAware: false }] };
-    expect(findBridgeProblem({ network: OFFICE }, bridges)).toContain('--mtu 1400');
+    expect(findBridgeProblem({ network: OFFICE }, bridges)).toContain('MTU to 1400');
   });
 });
 

@@ -190,6 +190,6 @@ export const findBridgeProblem = (
   if (vlans !== undefined && !found?.isVlanAware)
     return `cannot use VLAN ${vlans}, because its bridge ${bridge} is not VLAN-aware (vlan_filtering is off)`;
   if (found !== undefined && found.mtu < mtu)
-    return `has an MTU of ${found.mtu} on bridge ${bridge}, but network ${name} requires ${mtu} (to lower it, run ${step('edit-network', name, `--mtu ${found.mtu}`)})`;
+    return `has an MTU of ${found.mtu} on bridge ${bridge}, but network ${name} requires ${mtu} (you can lower the network's MTU to ${found.mtu})`;
   return null;
 };

@@ -2,6 +2,7 @@
  * The schemas of a node, which is a host that runs VMs: the facts that its agent reports, and its state in the cluster.
  */
 import * as z from 'zod';
+import type { ErrorCode } from '../errors/codes';
 import { LABEL_FIELDS } from '../resources/metadata';
 import { DiskIoFailureSchema } from './pool-file-system';
 
@@ -140,3 +141,22 @@ export type NodeInfo = z.infer<typeof NodeInfoSchema>;
  */
 export const isInService = ({ state }: { readonly state: NodeState }): boolean =>
   state === 'ready' || state === 'cordoned';
+
+type NodeReadiness = Pick<NodeInfo, 'qemuVersion' | 'state'>;
+type Obstacle = { readonly reason: string; readonly code: ErrorCode };
+
+/** Lists what keeps any VM off a node. Each `reason` follows the node's name. `isNew` means that the VM is not there yet. */
+export const listNodeObstacles = (
+  { state, qemuVersion }: NodeReadiness,
+  { isNew }: { readonly isNew: boolean },
+): Obstacle[] => {
+  const obstacles: Obstacle[] = [];
+  if (state === 'not-ready') obstacles.push({ reason: 'is not ready', code: 'NODE_UNREACHABLE' });
+  if (state === 'maintenance') obstacles.push({ reason: 'is in maintenance', code: 'NODE_UNSCHEDULABLE' });
+  if (state === 'cordoned' && isNew) obstacles.push({ reason: 'accepts no new VMs', code: 'NODE_UNSCHEDULABLE' });
+  if (qemuVersion === null) obstacles.push({ reason: 'does not have QEMU installed', code: 'QEMU_MISSING' });
+  return obstacles;
+};
+
+export const acceptsNewVms = ({ status }: { readonly status: NodeReadiness }): boolean =>
+  listNodeObstacles(status, { isNew: true }).length === 0;

@@ -4,7 +4,6 @@
  */
 
 import { type ExportedHardware, MAX_SOURCE_NICS } from '../api/vm-import';
-import { step } from '../steps/advice';
 import { MIB } from '../units';
 import {
   sortNics,
@@ -256,7 +255,7 @@ const readDevices = (vm: OvfSystem, descriptor: Parameters<typeof listDisks>[0])
   const order = readBootOrder(vm, [...[...disks, ...nics].map(({ item }) => item), ...cds]);
   const toPosition = (index: number) => (index < 0 ? null : index);
   if (cds.some((item) => getText(item, 'hostresource') !== ''))
-    vm.notes.push(`The media in the CD drives are not imported. Import each ISO file with ${step('create-image')}.`);
+    vm.notes.push('The media in the CD drives are not imported. Add each ISO file as an image.');
   return {
     disks: disks.map(({ item, disk }) => ({ ...disk, bootPosition: toPosition(order.indexOf(item)) })),
     nics: nics.map(({ item, nic }) => ({ ...nic, bootPosition: toPosition(order.indexOf(item)) })),

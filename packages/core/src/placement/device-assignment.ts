@@ -99,17 +99,22 @@ export const requireUsableDevices = (
       ...problem,
       data: { project, limit: 'devices' },
     });
-  if (ha && devices.length > 0)
-    throw new AppError('INVALID_INPUT', {
-      message: `VM ${name} cannot have both high availability and ${nameDevices(devices)}, because hardware cannot fail over`,
-      hint: 'Disable high availability with --no-ha, or use no devices.',
-    });
+  if (ha) requireNoDevicesForHa(`VM ${name}`, devices);
   for (const type of PassthroughTypeSchema.options)
     if (devices.filter((device) => definitions.get(device.name)?.type === type).length > MAX_VM_DEVICES_PER_TYPE)
       throw new AppError('INVALID_INPUT', {
         message: `a VM can have at most ${MAX_VM_DEVICES_PER_TYPE} ${type.toUpperCase()} devices`,
         hint: 'Request fewer devices. For more USB devices, pass through their PCI controller.',
       });
+};
+
+/** Throws `INVALID_INPUT` if an HA VM would have devices. `subject` names the VM in the message. */
+export const requireNoDevicesForHa = (subject: string, devices: RequestingVm['devices'] = []): void => {
+  if (devices.length === 0) return;
+  throw new AppError('INVALID_INPUT', {
+    message: `${subject} cannot have both high availability and ${nameDevices(devices)}, because hardware cannot fail over`,
+    hint: 'Disable high availability, or use no devices.',
+  });
 };
 
 /** What a VM with devices cannot do. The API, the CLI and the dashboard show this text when a device is added. */

@@ -7,7 +7,7 @@ import { AppError } from '../errors/app-error';
 import type { ErrorCode } from '../errors/codes';
 import { findForwardConflict } from '../networks/network';
 import { type GroupDefinition, requiresFirewall } from '../networks/security-groups';
-import { getUsableMemoryBytes, type NodeFacts, type NodeState } from '../nodes/node';
+import { getUsableMemoryBytes, listNodeObstacles, type NodeFacts, type NodeState } from '../nodes/node';
 import { isTrustedNode, type NodeTrust } from '../nodes/node-trust';
 import type { Labels } from '../resources/metadata';
 import { advice, step, type Wording } from '../steps/advice';
@@ -136,12 +136,9 @@ export const evaluateNode = (vm: PlacementVm, node: PlacementNode, cluster: Plac
     if (message !== null) rejections.push({ code, message });
   };
 
-  if (node.state === 'not-ready') reject(`${name} is not ready`, 'NODE_UNREACHABLE');
-  if (node.state === 'maintenance') reject(`${name} is in maintenance`);
-  // A cordoned node still starts the VMs that it already has.
-  if (node.state === 'cordoned' && existing === undefined) reject(`${name} accepts no new VMs`);
-  if (node.qemuVersion === null) reject(`${name} does not have QEMU installed`, 'QEMU_MISSING');
-  else reject(findMissingCapabilities(node, vm.capabilities ?? []));
+  for (const { reason, code } of listNodeObstacles(node, { isNew: existing === undefined }))
+    reject(`${name} ${reason}`, code);
+  if (node.qemuVersion !== null) reject(findMissingCapabilities(node, vm.capabilities ?? []));
   // A stopped VM can stay on a node that cannot filter its traffic.
   if (vm.memoryBytes > 0 || existing === undefined) reject(findFirewallProblem(vm, node, cluster));
   reject(findIsolationProblem(vm, node, existing));

@@ -2,7 +2,7 @@
 
 import type { ReplicatedStorageFacts } from '../health/checks/replicated-storage';
 import { evaluatePublished } from '../health/evaluate';
-import { step } from '../steps/advice';
+import { advice, step, stepsOf } from '../steps/advice';
 import { pluralize } from '../text/format';
 import { compareNatural } from '../text/natural-order';
 import { describeBypass, findSlowDisk, isBypassed } from './bypass';
@@ -118,10 +118,12 @@ export const markStalled = <Status extends Pick<StorageStatus, 'health' | 'probl
     ...(vms.length > 0 ? [`${pluralize(vms.length, 'VM')} cannot read or write.`] : []),
     ...(nodes.length > 0 ? [`The pool is unreachable from ${nodes.join(', ')}.`] : []),
   ];
+  const remedy = advice`Run ${step('show-status')} for the cause.`;
   const problem = {
     severity: 'critical',
     message: sentences.join(' '),
-    remedy: `Run ${step('show-status')} for the cause.`,
+    remedy: String(remedy),
+    ...stepsOf(remedy),
   };
   return { ...status, health: 'stalled', problems: [problem, ...status.problems] };
 };

@@ -1,7 +1,6 @@
 /** Decides what replicated storage can do without some of its hosts, for host operations and failure predictions. */
 
 import { votesNeeded } from '../cluster/quorum';
-import { step } from '../steps/advice';
 import { describeBypass } from './bypass';
 import { type CephState, COPIES, type Osd } from './ceph';
 
@@ -64,7 +63,7 @@ const findDataBlocker = (state: CephState, host: string): string | null => {
     return `A disk of replicated storage is down on ${remote.host ?? 'another host'}, so some data has fewer than three copies.`;
   // A host must be able to stop for the replacement of its own failed disk.
   if (isClean || missing.length > 0) return null;
-  return `Replicated storage is still copying data. ${step('show-storage')} shows the progress.`;
+  return 'Replicated storage is still copying data.';
 };
 
 /** Says what Ceph is still doing after a host has returned, or returns null if waiting would gain nothing. */

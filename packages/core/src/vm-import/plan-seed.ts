@@ -2,7 +2,6 @@
 
 import type { ExportedHardware, IpConfig } from '../api/vm-import';
 import { getGuestMtu } from '../networks/overlay';
-import { step } from '../steps/advice';
 import { cidrContains } from '../text/ip-ranges';
 import type { VmNic } from '../vms/vm';
 
@@ -80,7 +79,7 @@ export const planImportedSeed = (
     dnsValues !== '' &&
       `The guest ${bridged.length > 0 ? 'keeps' : 'loses'} its name servers and search domains: ${dnsValues}.`,
     guess.length > 0 &&
-      `The guest used the name servers of its Proxmox VE host, which the backup does not name, so ${guess.join(', ')} is a guess. To change that, run ${step('edit-cloud-init')} with --network-config.`,
+      `The guest used the name servers of its Proxmox VE host, which the backup does not name, so ${guess.join(', ')} is a guess. To change that, edit the VM's cloud-init network configuration.`,
   ].filter((note) => note !== false);
   const networkConfig = JSON.stringify({ version: 2, ethernets: Object.fromEntries(ethernets) }, null, 1);
   return { networkConfig: bridged.length === 0 ? null : `${networkConfig}\n`, notes };

@@ -8,7 +8,6 @@ import {
   IpConfigSchema,
   MAX_SOURCE_NICS,
 } from '../api/vm-import';
-import { step } from '../steps/advice';
 import { MAX_DISKS, VlanSchema } from '../vms/vm';
 import type { Properties, ProxmoxConfig } from './proxmox-config';
 import {
@@ -176,7 +175,7 @@ const readCloudInit = ({ config, notes }: ProxmoxSource, nicKeys: readonly strin
   ].find((reason) => reason !== false);
   if (obstacle !== undefined) {
     notes.push(
-      `The cloud-init drive is not imported. Its addresses are not converted, because ${obstacle}. If the guest needs them, configure them in the guest or with ${step('edit-cloud-init')}.`,
+      `The cloud-init drive is not imported. Its addresses are not converted, because ${obstacle}. If the guest needs them, configure them in the guest or in the VM's cloud-init settings.`,
     );
     return null;
   }

@@ -3,7 +3,6 @@
 import { type ExportedHardware, SOURCE_LIST_LIMITS } from '../api/vm-import';
 import { NicRequestSchema } from '../api/vm-spec';
 import { AppError } from '../errors/app-error';
-import { step } from '../steps/advice';
 import { TrunksSchema, VmIdSchema, WwnSchema } from '../vms/vm';
 
 const MAX_DESCRIPTION_LENGTH = 1_024;
@@ -15,7 +14,7 @@ export const CLOCK_OFFSET_NOTE =
 const QEMU_ARGUMENT_NOTES: readonly (readonly [RegExp, string])[] = [
   [
     /block_size/,
-    `The QEMU arguments that set a sector size are not imported. A disk with 4096-byte sectors looks empty until you give it the sector format 4kn with ${step('edit-vm-disk')}. Do not format that disk.`,
+    'The QEMU arguments that set a sector size are not imported. A disk with 4096-byte sectors looks empty until you edit it and give it the sector format 4kn. Do not format that disk.',
   ],
   [
     /\b(serial|wwn)=/,
@@ -92,7 +91,7 @@ export const describeQemuArguments = (text: string): string[] =>
 
 /** Returns the note for a disk whose SCSI commands the source passes to a device of its host. */
 export const describePassedThroughDisk = (name: string): string =>
-  `The source does not state the sector size of the passed-through disk ${name}, so 512 bytes is a guess. If the disk looks empty, do not format it, but give it the sector format 4kn with ${step('edit-vm-disk')}.`;
+  `The source does not state the sector size of the passed-through disk ${name}, so 512 bytes is a guess. If the disk looks empty, do not format it, but edit the disk and give it the sector format 4kn.`;
 
 /**
  * Returns the serial number that QEMU gives an IDE or SATA disk without one. QEMU counts two drives for each channel or

@@ -1,4 +1,4 @@
-/** The rules for the storage pools of a new VM. The API applies them, and the dashboard's form shows their result. */
+/** The rules for the storage pools of a new VM. */
 
 /** A pool that the VM may use. */
 type CandidatePool = {

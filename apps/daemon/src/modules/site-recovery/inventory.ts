@@ -2,7 +2,6 @@
 
 import type { SiteItem, SiteStatus } from '@quorate/core/api/site';
 import { pastOrZero } from '@quorate/core/cluster-backups/snapshots/order';
-import { step } from '@quorate/core/steps/advice';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
@@ -103,9 +102,7 @@ const readOffSiteBackups = async ({ resources }: SiteDeps, signal: AbortSignal):
 
 const describeSkippedBackup = ({ name, state }: SiteVm, { name: id, project }: Backup): string => {
   const remedy =
-    state === 'available'
-      ? 'Back up the VM again.'
-      : `To restore it as a copy in that project, run ${step('restore-vm', id, `--name NAME --project ${project}`)}.`;
+    state === 'available' ? 'Back up the VM again.' : 'You can restore that backup as a copy in its project.';
   return `VM ${name} was moved between projects. A site restore does not use its backup ${id}, which belongs to project ${project}. ${remedy}`;
 };
 

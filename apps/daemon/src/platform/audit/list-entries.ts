@@ -1,7 +1,7 @@
 // Searches the classes of the audit log, and merges their entries into one list by time.
 
 import type { ListAuditInput, ListAuditOutput } from '@quorate/core/api/audit';
-import { describeEntry } from '@quorate/core/audit/describe-action';
+import { describeEntry, listStoredEntryWords } from '@quorate/core/audit/describe-action';
 import { AUDIT_CLASSES, type AuditEntry } from '@quorate/core/audit/entry';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import * as z from 'zod';
@@ -76,8 +76,7 @@ const scanClass = async (
   signal: AbortSignal,
 ): Promise<Scan> => {
   const matches = createMatcher(input);
-  // The text is left out, because it also matches the words of an entry's title, which are not stored.
-  const searchTexts = [input.actor, input.action, input.target, input.result];
+  const searchTexts = [...listStoredEntryWords(input.text), input.actor, input.action, input.target, input.result];
   const [head, { start }] = await Promise.all([store.head({ signal }), store.anchor({ signal })]);
   const newest = head?.seq ?? 0;
   const endSeq = Math.min(beforeSeq, newest + 1);

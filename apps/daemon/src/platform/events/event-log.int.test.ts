@@ -121,6 +121,7 @@ describe('event log', () => {
     expect(await types({ type: 'leader.changed,token' })).toEqual(['token.created', 'leader.changed']);
     expect(await types({ text: 'ABOUT N2' })).toEqual(['leader.transferred', 'member.promoted']);
     expect(await types({ type: 'member', subject: 'n2', replica: 'n1' })).toEqual(['member.promoted']);
+    expect(await types({ text: 'n2 was promoted to voter' })).toEqual(['member.promoted']);
     expect(await types({ replica: 'n9' })).toEqual([]);
   });
 

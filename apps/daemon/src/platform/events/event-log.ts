@@ -3,7 +3,7 @@
 import type { ListEventsOutput } from '@quorate/core/api/events';
 import { errorChain } from '@quorate/core/errors/app-error';
 import type { NewEvent, QuorateEvent, RecordEvent } from '@quorate/core/events/event';
-import { type EventFilter, eventMatcher, isEmptyFilter } from '@quorate/core/events/event-filter';
+import { type EventFilter, eventMatcher, isEmptyFilter, listStoredEventWords } from '@quorate/core/events/event-filter';
 import type { Op } from '@quorate/etcd/api';
 import type { Clock } from '@quorate/kit/clock';
 import { createEventId } from '@quorate/kit/ids';
@@ -96,9 +96,14 @@ const searchPage = async (
 ): Promise<ListEventsOutput> => {
   const matchesFilter = eventMatcher(input);
   const matches = (event: QuorateEvent): boolean => input.isVisible?.(event) !== false && matchesFilter(event);
-  const { subject, subjectId, replica, type } = input;
-  // The text is left out, because it also matches the words of an event's sentence, which are not stored.
-  const filterTexts = [subject, subjectId, replica, type?.includes(',') ? undefined : type];
+  const { text, subject, subjectId, replica, type } = input;
+  const filterTexts = [
+    ...listStoredEventWords(text),
+    subject,
+    subjectId,
+    replica,
+    type?.includes(',') ? undefined : type,
+  ];
   // With the prefilter, the cursor could reveal whether a hidden event contains the text.
   const searchTexts = input.isVisible === undefined ? filterTexts : [];
   const found: QuorateEvent[] = [];

@@ -7,6 +7,7 @@ import type { ReactNode } from 'react';
 import { FailureNotice } from '../../components/failure-notice';
 import { usePageContext } from '../../components/page-context';
 import { StatusMessage } from '../../components/status-line';
+import { TextWithTimes } from '../../components/text-with-times';
 import { capitalizeSentence, formatList } from '../../lib/format';
 import { navigate } from '../../lib/navigate';
 import { pageLink } from '../../lib/page-link';
@@ -28,7 +29,9 @@ export const BackupBanner = ({ verdict }: { readonly verdict: BackupVerdict }) =
       actions={verdict.kind === 'off' && <EnableBackupsButton />}
     >
       {verdict.sentences.map((sentence) => (
-        <p key={sentence}>{sentence}</p>
+        <p key={sentence}>
+          <TextWithTimes text={sentence} steps={verdict.steps} />
+        </p>
       ))}
     </StatusMessage>
   );

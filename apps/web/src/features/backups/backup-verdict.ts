@@ -1,5 +1,8 @@
 /** Evaluates the overall health of cluster backups for the banner on the Backups page. */
+
 import type { BackupStatus, Snapshot } from '@quorate/core/cluster-backups/snapshots/reports';
+import { stepsOf } from '@quorate/core/steps/advice';
+import type { Step } from '@quorate/core/steps/step-schema';
 import { formatList, formatSpan } from '../../lib/format';
 import type { Tone } from '../../ui/tone';
 
@@ -13,6 +16,7 @@ export type BackupVerdict = {
   readonly title: string;
   /** The explanation and the recommended action. */
   readonly sentences: readonly string[];
+  readonly steps?: readonly Step[];
 };
 
 type Replica = BackupStatus['replicas'][number];
@@ -68,6 +72,7 @@ const failingVerdict = (
   kind: 'failing',
   tone: isStale || isUnverified ? 'critical' : 'warning',
   title: `Cluster backups are failing on ${formatList(failing.map(({ replica }) => replica))}`,
+  ...stepsOf(...failing.map(({ lastFailure }) => lastFailure)),
   sentences: [
     ...failing.map(
       ({ replica, lastFailure }) =>

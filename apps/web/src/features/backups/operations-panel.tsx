@@ -4,6 +4,7 @@ import { useQueries, useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect } from 'react';
 import { JobPhaseLabel } from '../../components/jobs/job-phase';
 import { PageLink } from '../../components/page-link';
+import { TextWithTimes } from '../../components/text-with-times';
 import { useTRPC } from '../../lib/api-context';
 import { pageLink } from '../../lib/page-link';
 import { Button } from '../../ui/button';
@@ -71,7 +72,9 @@ const OperationItem = ({ job, onDismiss, onOpen }: OperationItemProps) => {
       <div className="flex min-w-48 grow basis-0 flex-col gap-1">
         <p role="status" className="wrap-anywhere">
           <span className="font-medium">{getOperationTitle(job)}.</span>{' '}
-          <span className="text-soft">{describeOperation(job)}</span>
+          <span className="text-soft">
+            <TextWithTimes text={describeOperation(job)} steps={job.error?.steps} />
+          </span>
         </p>
         {(job.phase === 'running' || job.phase === 'queued') && (
           <ProgressBar label={`Progress of ${getOperationTitle(job)}`} percent={job.progress?.percent ?? null} />

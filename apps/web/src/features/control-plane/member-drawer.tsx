@@ -1,8 +1,28 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { Member } from '@quorate/core/cluster/member';
 import { EVENT_SENTENCES } from '@quorate/core/events/describe-event';
-import type { QuorateEvent } from '@quorate/core/events/event';
+import type { EventType, QuorateEvent } from '@quorate/core/events/event';
 import { useQuery } from '@tanstack/react-query';
+import {
+  Archive,
+  ArrowRightLeft,
+  ArrowUpFromLine,
+  Ban,
+  Crown,
+  FileX,
+  HardDrive,
+  Info,
+  KeyRound,
+  LifeBuoy,
+  type LucideIcon,
+  Play,
+  Power,
+  ShieldAlert,
+  Undo2,
+  UserMinus,
+  UserPlus,
+  UserX,
+} from 'lucide-react';
 import { LINK_CLASSES } from '../../components/compute-components';
 import { ReadFailure } from '../../components/failure-notice';
 import { hostPagePath } from '../../components/host-link';
@@ -177,10 +197,60 @@ const MemberEvents = ({ name }: { readonly name: string }) => {
   );
 };
 
+/** The icons of the events that can have a replica as their subject. */
+const EVENT_ICONS: Partial<Record<EventType, LucideIcon>> = {
+  'cluster.recovered': LifeBuoy,
+  'cluster.recovery-undone': Undo2,
+  'join.admitted': UserPlus,
+  'join.rolled-back': Undo2,
+  'member.standby-ready': ArrowUpFromLine,
+  'certificates.acme-issued': KeyRound,
+  'member.promoted': ArrowUpFromLine,
+  'member.removed': UserMinus,
+  'member.lost': UserX,
+  'member.returned': Play,
+  'member.changed': ArrowRightLeft,
+  'member.maintenance-started': Ban,
+  'member.maintenance-ended': Play,
+  'learner.evicted': UserX,
+  'leader.changed': Crown,
+  'leader.transferred': ArrowRightLeft,
+  'replica.started': Play,
+  'replica.activated': ArrowRightLeft,
+  'backup.failed': FileX,
+  'member.corrupt': ShieldAlert,
+  'database.defragmented': HardDrive,
+  'host.operation-started': Power,
+  'host.reboot-started': Power,
+  'host.operation-failed': ShieldAlert,
+  'host.operation-ended': Play,
+  'node.joined': UserPlus,
+  'node.ready': Play,
+  'node.not-ready': ShieldAlert,
+  'node.cordoned': Power,
+  'node.trusted': Archive,
+  'node.untrusted': Archive,
+  'node.uncordoned': Undo2,
+  'node.drained': Power,
+  'node.disarmed': ShieldAlert,
+  'node.rearmed': Play,
+  'node.confirmed-off': Power,
+  'host.disk-replaced': HardDrive,
+  'host.replacement-started': UserMinus,
+  'host.replacement-canceled': UserMinus,
+  'host.replaced': UserPlus,
+  'host.fenced': Power,
+  'host.fence-ended': Play,
+  'host.fence-failed': ShieldAlert,
+  'node.removed': UserMinus,
+};
+
 const EventLine = ({ event }: { readonly event: QuorateEvent }) => {
   const { before, after } = EVENT_SENTENCES[event.type];
+  const Icon = EVENT_ICONS[event.type] ?? Info;
   return (
     <li className="flex items-start gap-x-2 max-sm:flex-wrap">
+      <Icon aria-hidden className="mt-0.5 size-3.5 shrink-0 text-faint" />
       <div className="min-w-0 flex-1">
         <p className="wrap-anywhere">
           {before} <span className="font-medium">{event.subject}</span> {after}
@@ -191,7 +261,7 @@ const EventLine = ({ event }: { readonly event: QuorateEvent }) => {
           </p>
         )}
       </div>
-      <span className="text-xs text-faint max-sm:w-full">
+      <span className="text-xs text-faint max-sm:w-full max-sm:pl-5.5">
         <TimeText at={event.at} />
       </span>
     </li>

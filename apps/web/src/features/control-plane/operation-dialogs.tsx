@@ -164,9 +164,7 @@ export const DrainDialog = ({ member, disabledReason, onClose, onDone }: MemberD
       <Consequences lines={describeMaintenance(members, member)} />
       {hostedVms.length > 0 && (
         <Notice tone="warning" title="This does not migrate the VMs on the host">
-          <p className="wrap-anywhere">
-            {describeHostedVms(name, hostedVms)} To move them, start a maintenance on the host's page.
-          </p>
+          <p className="wrap-anywhere">{describeHostedVms(name, hostedVms)}</p>
         </Notice>
       )}
     </FormDialog>

@@ -23,7 +23,7 @@ import { useQueryClient } from '@tanstack/react-query';
 import { Eraser, HardDrive, Network, Replace, Trash2, Unplug } from 'lucide-react';
 import { useState } from 'react';
 import { ConfirmDialog } from '../../components/confirm-dialog';
-import { useDeleteCheck } from '../../components/delete-resource-dialog';
+import { useDeleteCheck, useRejection } from '../../components/delete-resource-dialog';
 import { DocumentLink } from '../../components/document-link';
 import { FormCheckbox, FormCheckboxList, FormSelect, FormText } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -234,23 +234,26 @@ const ReplaceDiskDialog = ({ name, available, pool, mirror, onClose }: ReplaceRe
 
 const DeletePoolDialog = ({ name, mount: { pool, source, disks }, onClose }: MountRequest & Closable) => {
   const [eraseFiles, setEraseFiles] = useState(false);
+  const { checkDeletePool } = useApi().hostDisks;
+  const input = { name, pool, uuid: source, eraseFiles };
+  const { disabledReason, rejection } = useRejection({ name: pool, input }, () => checkDeletePool.query(input));
   return (
     <ConfirmDialog
       title={`Delete storage pool ${pool} from ${name}?`}
       name={pool}
       verb="Delete and erase"
+      disabledReason={disabledReason}
       icon={Trash2}
       rule="admin"
       request={(api) => api.hostDisks.deletePool.mutate}
-      input={{ name, pool, uuid: source, eraseFiles }}
+      input={input}
       refresh={(trpc) => [trpc.hostDisks.list.queryFilter(), trpc.pools.list.queryFilter()]}
       errorTitle="Failed to delete the storage pool"
       onClose={onClose}
     >
-      <p>
-        The host leaves the pool, and these disks are erased: {disks.join(', ') || 'none are present'}. This is not
-        possible while they hold VM disks or backups.
-      </p>
+      {rejection ?? (
+        <p>The host leaves the pool, and these disks are erased: {disks.join(', ') || 'none are present'}.</p>
+      )}
       <Checkbox checked={eraseFiles} onChange={setEraseFiles}>
         Also erase files that belong to no VM
       </Checkbox>

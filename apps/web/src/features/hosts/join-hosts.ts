@@ -1,6 +1,12 @@
 import type { Node } from '@quorate/core/api/nodes';
 import type { Member } from '@quorate/core/cluster/member';
-import { toQuorumMember } from '@quorate/core/cluster/quorum';
+import {
+  getHostState,
+  HOST_STATE_LABELS,
+  type HostState,
+  hasMaintenance,
+  hasSilentRole,
+} from '@quorate/core/hosts/host-state';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { memberLabel } from '../../components/member-label';
 import type { Tone } from '../../ui/tone';
@@ -18,9 +24,10 @@ export const joinHosts = (members: readonly Member[], nodes: readonly Node[]): H
     .map((name) => ({ name, member: membersByName.get(name) ?? null, node: nodesByName.get(name) ?? null }));
 };
 
-/** Returns true if the host's replica or node is not responding. The safety report uses the same rule. */
-export const isHostDown = ({ member, node }: Host): boolean =>
-  node?.status.isAlive === false || (member !== null && !toQuorumMember(member).up);
+const toRoles = ({ member, node }: Host) => ({ member, node: node?.status ?? null });
+
+export const isHostDown = (host: Host): boolean => hasSilentRole(toRoles(host));
+export const isInMaintenance = (host: Host): boolean => hasMaintenance(toRoles(host));
 
 /** Lists what the host runs, such as "Control plane, VMs". */
 export const describeRoles = ({ member, node }: Host): string => {
@@ -30,23 +37,15 @@ export const describeRoles = ({ member, node }: Host): string => {
   return [member.leadership === 'never' ? 'Witness' : 'Control plane', ...roles].join(', ');
 };
 
-/** Returns true if any kind of maintenance keeps VMs or the leadership away from the host. */
-export const isInMaintenance = ({ member, node }: Host): boolean =>
-  member?.maintenance != null ||
-  node?.status.isCordoned === true ||
-  node?.status.state === 'maintenance' ||
-  node?.status.state === 'cordoned';
+const TONES: Partial<Record<HostState, Tone>> = {
+  joining: 'info',
+  cordoned: 'info',
+  maintenance: 'info',
+  slow: 'warning',
+  online: 'ok',
+};
 
-/** Returns one state for both roles of a host. The most severe one wins. */
 export const describeState = (host: Host): { readonly label: string; readonly tone: Tone } => {
-  const { member, node } = host;
-  if (member?.role === 'learner') return { label: 'Joining', tone: 'info' };
-  const isControlPlaneUp = member !== null && toQuorumMember(member).up;
-  if (isHostDown(host))
-    return isControlPlaneUp || node?.status.isAlive
-      ? { label: isControlPlaneUp ? 'VM agent down' : 'Control plane down', tone: 'critical' }
-      : { label: isInMaintenance(host) ? 'Down for maintenance' : 'Down', tone: 'critical' };
-  if (node?.status.state === 'cordoned') return { label: 'No new VMs', tone: 'info' };
-  if (isInMaintenance(host)) return { label: 'Maintenance', tone: 'info' };
-  return member?.phase === 'slow' ? { label: 'Slow', tone: 'warning' } : { label: 'Online', tone: 'ok' };
+  const state = getHostState(toRoles(host));
+  return { label: HOST_STATE_LABELS[state], tone: TONES[state] ?? 'critical' };
 };

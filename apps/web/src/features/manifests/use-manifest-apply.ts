@@ -2,14 +2,8 @@
 
 import type { ManifestPlan } from '@quorate/core/api/manifests';
 import { describeApplyOutcome } from '@quorate/core/manifests/apply-outcome';
-import { locateProblem, type Problem } from '@quorate/core/manifests/parse';
-import {
-  findWhollyPrunedProject,
-  isDestructive,
-  isSamePlan,
-  prunesWholeSet,
-  toResourceKey,
-} from '@quorate/core/manifests/plan-review';
+import { locateProblem } from '@quorate/core/manifests/parse';
+import { findPruneProblem, isDestructive, isSamePlan, toResourceKey } from '@quorate/core/manifests/plan-review';
 import { useMutation } from '@tanstack/react-query';
 import { useEffect, useRef, useState } from 'react';
 import { type ApiClient, useApi } from '../../lib/api-context';
@@ -116,14 +110,8 @@ const requestPreview = async (api: ApiClient, draft: ManifestDraft): Promise<Pre
   const set = parsed.input.prune ? parsed.input.set : undefined;
   if (set === undefined) return { ...preview, ...plan };
   const readSet = async () => (await api.manifests.export.query({ set }, inProject(draft))).documents;
-  const isWholeSet = await prunesWholeSet(resources, readSet);
-  const project = findWhollyPrunedProject(resources);
-  if (!isWholeSet && project === null) return { ...preview, ...plan };
-  const problem: Problem = toGeneralProblem(
-    `pruning would delete the whole set ${set}${isWholeSet ? '' : ` in project ${project}`}, because the manifest contains none of its resources`,
-    'Check the manifest, the name of the set and the selected project. If they are correct, apply the manifest once without pruning.',
-  );
-  return { ...preview, problems: [problem] };
+  const problem = await findPruneProblem(set, resources, readSet);
+  return { ...preview, ...(problem === null ? plan : { problems: [toGeneralProblem(problem.message, problem.hint)] }) };
 };
 
 /** Asks before the browser tab closes, because that would leave the remaining changes unapplied. */

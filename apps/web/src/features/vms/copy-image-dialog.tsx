@@ -1,4 +1,5 @@
 import { CopyImageInputSchema, type ImageTask } from '@quorate/core/api/images';
+import { acceptsNewVms } from '@quorate/core/nodes/node';
 import { Copy } from 'lucide-react';
 import { FormSelect } from '../../components/form/fields';
 import { FormDialog } from '../../components/form/form-dialog';
@@ -6,7 +7,6 @@ import { useApiForm } from '../../components/form/use-api-form';
 import { useApi } from '../../lib/api-context';
 import { useComputeMutation, useNodes } from '../../lib/compute-queries';
 import { findResource } from '../../lib/resources';
-import { canRunVms } from './vm-fields';
 
 type CopyImageDialogProps = {
   readonly name: string;
@@ -21,7 +21,7 @@ const toOption = (value: string) => ({ value, label: value });
 /** Starts a job that copies an image to a storage pool of a node. */
 export const CopyImageDialog = ({ name, onStarted, onClose }: CopyImageDialogProps) => {
   const api = useApi();
-  const nodes = (useNodes().data?.items ?? []).filter(canRunVms);
+  const nodes = (useNodes().data?.items ?? []).filter(acceptsNewVms);
   const { form, control, values } = useApiForm({
     schema: CopyImageInputSchema,
     defaultValues: { node: '', pool: DEFAULT_POOL },

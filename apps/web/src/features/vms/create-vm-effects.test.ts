@@ -3,12 +3,10 @@ import { vmBackupPolicyKind } from '@quorate/core/api/vm-backup-policies';
 import { describe, expect, it } from 'vitest';
 import {
   describeLabelEffects,
-  findHaProblem,
   type PlannedVm,
   predictBackupPolicies,
   predictLoadBalancers,
   predictSecurityGroups,
-  withHaDefault,
 } from './create-vm-effects';
 
 const overlay = { network: { name: 'default', type: 'overlay' }, securityGroups: false } as const;
@@ -52,30 +50,5 @@ describe('the summary of a new VM', () => {
       'adds the VM to load balancer shop, and removes the VM from security group db',
     );
     expect(describeLabelEffects(resources, { ...change, after: { app: 'db', backup: 'daily' } })).toBeNull();
-  });
-
-  it('turns on high availability for a shared default pool, unless the user has chosen otherwise', () => {
-    const local = { metadata: { name: 'local' }, spec: { shared: false } };
-    const pools = [local, { metadata: { name: 'nas' }, spec: { shared: true, default: true, nodes: ['n1'] } }];
-    const draft = { ha: null, node: '', pool: '', disks: [] };
-    const getHa = (changes: object) => withHaDefault({ ...draft, ...changes }, pools).ha;
-    expect(getHa({})).toBe(true);
-    expect(getHa({ ha: false })).toBe(false);
-    expect(getHa({ disks: [{ image: '', sizeGib: '1', pool: 'local' }] })).toBe(false);
-    expect([getHa({ node: 'n2' }), getHa({ pool: 'nas' }), withHaDefault(draft, [local]).ha]).toEqual([
-      null,
-      null,
-      null,
-    ]);
-  });
-
-  it('explains what high availability lacks, with a remedy that the user can apply', () => {
-    const local = { metadata: { name: 'local' }, spec: { shared: false } };
-    const pools = [local, { metadata: { name: 'nas' }, spec: { shared: true } }];
-    const draft = { ha: true, node: '', pool: '', disks: [] };
-    expect(findHaProblem(draft, { pools, isAdmin: false })).toBeNull();
-    expect(findHaProblem(draft, { pools: [local], isAdmin: false })).toMatch(/Ask an administrator to provide one\.$/);
-    const disks = [{ image: '', sizeGib: '1', pool: 'local' }];
-    expect(findHaProblem({ ...draft, disks }, { pools, isAdmin: true })).toContain('local is not shared. Choose nas.');
   });
 });

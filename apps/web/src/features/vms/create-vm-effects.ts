@@ -1,13 +1,10 @@
-/** Predicts which resources select a new VM, with the replica's own rules, and whether the VM can have HA. Pure. */
+/** Predicts which resources select a new VM, with the replica's own rules. Pure. */
 import type { LoadBalancer } from '@quorate/core/api/load-balancers';
-import type { Pool } from '@quorate/core/api/pools';
 import type { SecurityGroup } from '@quorate/core/api/security-groups';
 import type { VmBackupPolicy } from '@quorate/core/api/vm-backup-policies';
 import { findVmGroups, selectVms, usesSecurityGroups } from '@quorate/core/networks/security-groups';
 import type { Labels } from '@quorate/core/resources/metadata';
-import { findDefaultPool, findHaStorageProblem, isHaByDefault } from '@quorate/core/vms/new-vm-storage';
-import { capitalizeSentence, formatList } from '../../lib/format';
-import type { VmDraft } from './vm-draft';
+import { formatList } from '../../lib/format';
 
 /** The properties of a new VM that decide what selects it. */
 export type PlannedVm = {
@@ -94,59 +91,6 @@ export const describeLabelEffects = (
     ...(removed.length > 0 ? [`removes the VM from ${formatList(removed)}`] : []),
   ];
   return effects.length > 0 ? effects.join(', and ') : null;
-};
-
-type HaContext = {
-  /** The pools that the project may use. */
-  readonly pools: readonly {
-    readonly metadata: { readonly name: string };
-    readonly spec: Pick<Pool['spec'], 'shared' | 'default' | 'nodes'>;
-  }[];
-  readonly isAdmin: boolean;
-};
-
-type StorageDraft = Pick<VmDraft, 'node' | 'ha' | 'pool' | 'disks' | 'devices'>;
-
-const toCandidates = (pools: HaContext['pools']) =>
-  pools.map(({ metadata: { name }, spec }) => ({
-    name,
-    isShared: spec.shared,
-    isDefault: spec.default,
-    nodes: spec.nodes ?? [],
-  }));
-
-const toRequest = ({ ha, node, pool, disks, devices }: StorageDraft) => ({
-  ha: ha ?? undefined,
-  node: node || undefined,
-  pool: pool || undefined,
-  disks,
-  devices,
-});
-
-/** Returns why the VM cannot have high availability and what this user can do about it, or null if it can. */
-export const findHaProblem = (draft: StorageDraft, { pools, isAdmin }: HaContext): string | null => {
-  const problem = findHaStorageProblem(toRequest(draft), toCandidates(pools));
-  if (problem === null) return null;
-  const shared = pools.filter(({ spec }) => spec.shared).map(({ metadata }) => metadata.name);
-  const provide = isAdmin
-    ? 'Create a shared pool on the Storage page, and allow the project to use it.'
-    : 'Ask an administrator to provide one.';
-  return `${capitalizeSentence(problem)}. ${shared.length > 0 ? `Choose ${formatList(shared, 'or')}.` : provide}`;
-};
-
-/** Returns the name of the default pool if the VM can use it. `pools` are those that the project may use. */
-export const findDefaultPoolName = (draft: StorageDraft, pools: HaContext['pools']): string | undefined =>
-  findDefaultPool(toRequest(draft), toCandidates(pools))?.name;
-
-/**
- * Returns the draft with the HA setting that the default pool implies, unless the user has chosen one. The request then
- * states the setting, so that the VM gets what the form shows.
- */
-export const withHaDefault = <Draft extends StorageDraft>(draft: Draft, pools: HaContext['pools']): Draft => {
-  const pool = draft.ha === null && draft.pool === '' ? findDefaultPoolName(draft, pools) : undefined;
-  return pool === undefined
-    ? draft
-    : { ...draft, ha: isHaByDefault({ ...toRequest(draft), pool }, toCandidates(pools)) };
 };
 
 const listNames = (resources: readonly Pick<Selecting<SecurityGroup>, 'metadata'>[]): string =>

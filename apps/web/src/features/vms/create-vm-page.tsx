@@ -3,6 +3,7 @@
 import { canManageProject } from '@quorate/core/access/project-access';
 import type { CloudInit } from '@quorate/core/api/cloud-init';
 import { type CreateVmInput, vmKind } from '@quorate/core/api/vms';
+import { acceptsNewVms } from '@quorate/core/nodes/node';
 import { DEFAULT_PROJECT } from '@quorate/core/resources/metadata';
 import { MAX_DISKS } from '@quorate/core/vms/vm';
 import { useQuery, useQueryClient } from '@tanstack/react-query';
@@ -21,15 +22,7 @@ import { usePageContext } from '../../components/page-context';
 import { useToFullName } from '../../components/project-components';
 import { useApi, useTRPC } from '../../lib/api-context';
 import type { ApiFailure } from '../../lib/api-failure';
-import {
-  useAllowedPools,
-  useComputeMutation,
-  useImageCatalogs,
-  useImages,
-  useNodes,
-  usePools,
-  vmKey,
-} from '../../lib/compute-queries';
+import { useComputeMutation, useImageCatalogs, useImages, useNodes, vmKey } from '../../lib/compute-queries';
 import { useLeaveGuard } from '../../lib/leave-guard';
 import { navigate } from '../../lib/navigate';
 import { pageLink } from '../../lib/page-link';
@@ -40,7 +33,6 @@ import { SelectField } from '../../ui/select-field';
 import { Skeleton } from '../../ui/skeleton';
 import { BackupPolicyDialog } from './backups/backup-policy-dialogs';
 import { CloudInitFileFields } from './cloud-init-dialog';
-import { findHaProblem, withHaDefault } from './create-vm-effects';
 import { ProtectionSection } from './create-vm-protection';
 import {
   AccessSection,
@@ -61,10 +53,12 @@ import {
   supportsCloudInit,
   supportsUserData,
   toCreateVmInput,
+  toStorageRequest,
   type VmDraft,
   validateNics,
 } from './vm-draft';
-import { canRunVms, NetworkField, NicFields, NO_HOST_REASON } from './vm-fields';
+import { NetworkField, NicFields, NO_HOST_REASON } from './vm-fields';
+import { useStoragePlan } from './vm-plan';
 import { SettingFields } from './vm-setting-fields';
 
 /** A VM that was just created. `signIn` holds the guest's credentials, which the API cannot return later. */
@@ -158,21 +152,20 @@ const LoadedForm = (props: ProjectProps) => {
 };
 
 const useCreateVmForm = ({ choices, existingNames, project }: FormProps) => {
-  const haContext = { pools: useAllowedPools(), isAdmin: useRoles().role === 'admin' };
-  const arePoolsKnown = usePools().data !== undefined;
+  const mayCreate = canManageProject(useRoles(), project);
   const findImage = (name: string) => choices.find((candidate) => candidate.name === name);
-  const getHaProblem = (values: VmDraft) => (arePoolsKnown ? findHaProblem(values, haContext) : null);
   const { form, values } = useApiForm({
     schema: vmKind.createSchema,
     defaultValues: createInitialDraft(choices, existingNames, project),
-    toInput: (draft) => toCreateVmInput(withHaDefault(draft, haContext.pools), findImage(draft.image)),
+    toInput: (draft) => toCreateVmInput(draft, findImage(draft.image)),
     fields: FIELDS,
     messages: MESSAGES,
     check: ({ labels }) => ({ labels: validateLabelText(labels) }),
   });
   useLeaveGuard(form.formState.isDirty ? 'Discard the settings of the new VM?' : null);
-  const draft = withHaDefault(values, haContext.pools);
-  return { form, draft, image: findImage(values.image), haProblem: getHaProblem(values) };
+  const image = findImage(values.image);
+  const plan = useStoragePlan(mayCreate ? toStorageRequest(values, image) : null);
+  return { form, draft: { ...values, ha: values.ha ?? plan.ha ?? null }, image, plan };
 };
 
 const useCreateVm = (onCreated: CreateVmProps['onCreated']) => {
@@ -192,7 +185,8 @@ const useCreateVm = (onCreated: CreateVmProps['onCreated']) => {
 
 const CreateVmForm = (props: FormProps) => {
   const { choices, project, projectField } = props;
-  const { form, draft, image, haProblem } = useCreateVmForm(props);
+  const { form, draft, image, plan } = useCreateVmForm(props);
+  const { haProblem } = plan;
   const create = useCreateVm(props.onCreated);
   const qualify = useToFullName();
   const nodes = useNodes().data?.items;
@@ -200,7 +194,11 @@ const CreateVmForm = (props: FormProps) => {
   const invalidReason = validateNics(draft.nics) ?? (draft.ha ? haProblem : null);
   const disabledReason =
     usePageContext().disabledReasonFor('developer', project) ??
-    (nodes?.some(canRunVms) === false ? NO_HOST_REASON : invalidReason);
+    (nodes?.some(acceptsNewVms) === false ? NO_HOST_REASON : invalidReason);
+  // The request states the HA that the form promises, so that the VM never loses it in silence.
+  const promised = plan.isCurrent && plan.ha ? { ha: true } : {};
+  const submit = (input: CreateVmInput) =>
+    create.mutate(withFullName({ ...input, spec: { ...promised, ...input.spec } }, qualify));
   return (
     <>
       {nodes && <NoUsableNodeNotice nodes={nodes} />}
@@ -208,7 +206,7 @@ const CreateVmForm = (props: FormProps) => {
         form={form}
         className="grid max-w-6xl items-start gap-4 min-[56rem]:grid-cols-[minmax(0,1fr)_19rem]"
         isBlocked={disabledReason !== null || create.isPending}
-        onSubmit={(input) => create.mutate(withFullName(input, qualify))}
+        onSubmit={submit}
       >
         <div className="min-w-0 rounded-xl border border-line bg-surface shadow-panel">
           <div className="grid items-start gap-3 px-4 py-3 sm:auto-cols-fr sm:grid-flow-col">
@@ -218,14 +216,9 @@ const CreateVmForm = (props: FormProps) => {
           </div>
           <ImageSection choices={choices} />
           <SizeSection />
-          <LocationSection draft={draft} />
+          <LocationSection draft={draft} defaultPool={plan.defaultPool} />
           {supportsCloudInit(image) && <AccessSection />}
-          <ProtectionSection
-            project={project}
-            draft={draft}
-            haProblem={haProblem}
-            onCreatePolicy={() => setIsPolicyOpen(true)}
-          />
+          <ProtectionSection project={project} draft={draft} plan={plan} onCreatePolicy={() => setIsPolicyOpen(true)} />
           <AdvancedSections choices={choices} image={image} />
         </div>
         <SummaryPanel disabledReason={disabledReason} mutation={create}>

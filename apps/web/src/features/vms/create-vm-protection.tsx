@@ -19,21 +19,20 @@ import { Button } from '../../ui/button';
 import { Checkbox } from '../../ui/checkbox';
 import { Skeleton } from '../../ui/skeleton';
 import { WarningText } from '../../ui/warning-text';
-import { describeLabelEffects, findDefaultPoolName, selects } from './create-vm-effects';
+import { describeLabelEffects, selects } from './create-vm-effects';
 import { Section } from './create-vm-sections';
 import { describeFencing } from './describe-vm';
 import type { VmDraft } from './vm-draft';
+import type { StoragePlan } from './vm-plan';
 
 type ProtectionProps = {
   readonly project: string;
-  /** The result of `withHaDefault`. */
   readonly draft: VmDraft;
-  /** Why the VM cannot have high availability, or null if it can or if the pools are not known. */
-  readonly haProblem: string | null;
+  readonly plan: StoragePlan;
   readonly onCreatePolicy: () => void;
 };
 
-export const ProtectionSection = ({ project, draft, haProblem, onCreatePolicy }: ProtectionProps) => {
+export const ProtectionSection = ({ project, draft, plan, onCreatePolicy }: ProtectionProps) => {
   const { disabledReasonFor } = usePageContext();
   const query = useVmBackupPolicies();
   const policies = query.data?.items.filter(({ metadata }) => metadata.project === project);
@@ -53,7 +52,7 @@ export const ProtectionSection = ({ project, draft, haProblem, onCreatePolicy }:
         </span>
       }
     >
-      <HaCheckbox draft={draft} problem={haProblem} />
+      <HaCheckbox draft={draft} plan={plan} />
       <div role="group" aria-label="Backup" className="flex flex-col gap-2 empty:hidden">
         <ReadFailure error={query.error} subject="The backup policies" hasStaleData={policies !== undefined} />
         {query.isPending && <Skeleton className="h-9" />}
@@ -65,15 +64,10 @@ export const ProtectionSection = ({ project, draft, haProblem, onCreatePolicy }:
   );
 };
 
-const HaCheckbox = ({ draft, problem }: { readonly draft: VmDraft; readonly problem: string | null }) => {
+const HaCheckbox = ({ draft, plan: { haPool, haProblem: problem } }: Pick<ProtectionProps, 'draft' | 'plan'>) => {
   const { setValue } = useFormContext<VmDraft>();
   const ha = draft.ha ?? false;
-  const shared = useAllowedPools().filter(({ spec }) => spec.shared);
-  // Without a choice or a default, the replica may pick any shared pool, so the text can describe only a single one.
-  const pool =
-    findResource(shared, draft.pool) ??
-    findResource(shared, findDefaultPoolName(draft, shared)) ??
-    (shared.length === 1 ? shared[0] : undefined);
+  const pool = findResource(useAllowedPools(), haPool ?? undefined);
   const description = ha && pool !== undefined ? describeFencing(pool) : 'HA stores the disks in a shared pool.';
   return (
     <>

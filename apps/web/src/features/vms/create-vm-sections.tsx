@@ -11,7 +11,6 @@ import { useAllowedPools, useDevices, useSavedSshKeys } from '../../lib/compute-
 import { useProject } from '../../lib/project-context';
 import { Button } from '../../ui/button';
 import { IconButton } from '../../ui/icon-button';
-import { findDefaultPoolName } from './create-vm-effects';
 import type { LabeledChoice } from './image-choices';
 import type { VmDraft } from './vm-draft';
 import { PlacementFields } from './vm-fields';
@@ -158,9 +157,9 @@ export const AccessSection = () => {
   );
 };
 
-/** `draft` is the result of `withHaDefault`. */
-export const LocationSection = ({ draft }: { readonly draft: VmDraft }) => {
-  const defaultPool = findDefaultPoolName(draft, useAllowedPools());
+type LocationProps = { readonly draft: VmDraft; readonly defaultPool: string | null | undefined };
+
+export const LocationSection = ({ draft, defaultPool }: LocationProps) => {
   const fallbackLabel = draft.ha
     ? 'Automatic (shared pool with the most free space)'
     : "Default (the host's local pool)";

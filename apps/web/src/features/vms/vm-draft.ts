@@ -104,7 +104,7 @@ export type VmDraft = SettingDrafts &
     /** One selector per line. */
     readonly placement: Readonly<Record<keyof PlacementRulesInput, string>>;
     readonly spread: string;
-    /** Null until the user has chosen. See `withHaDefault`. */
+    /** Null until the user has chosen, which leaves the choice to the server. */
     readonly ha: boolean | null;
     readonly start: boolean;
   };
@@ -338,6 +338,12 @@ export const toCreateVmInput = (draft: VmDraft, image: ImageChoice | undefined):
   };
   const labels = draft.labels.trim() === '' ? undefined : toLabels(draft.labels);
   return { metadata: { name, labels, description: toOptional(draft.description) }, spec };
+};
+
+/** Returns the part of the request that decides the VM's pools. It has no secrets, and no sizes that could be invalid. */
+export const toStorageRequest = (draft: VmDraft, image: ImageChoice | undefined): CreateVmInput['spec'] => {
+  const { cloudInit, cpus, memory, diskSize, nics, forwardSsh, spread, ...spec } = toCreateVmInput(draft, image).spec;
+  return { ...spec, disks: spec.disks?.map(({ pool }) => ({ pool })) };
 };
 
 /** An empty disk without a size gets the invalid size 0, so that the form asks for a size. */

@@ -3,7 +3,7 @@
 
 import { roleAllows } from '@quorate/core/access/role-allows';
 import type { Network } from '@quorate/core/api/networks';
-import type { Node } from '@quorate/core/api/nodes';
+import { acceptsNewVms } from '@quorate/core/nodes/node';
 import { MAX_NICS, NicModelSchema } from '@quorate/core/vms/vm';
 import { Plus, X } from 'lucide-react';
 import { useFieldArray, useFormContext } from 'react-hook-form';
@@ -24,10 +24,6 @@ const NIC_MODELS = NicModelSchema.options.map((value) => ({ value, label: value 
 const useVmForm = <Keys extends keyof VmDraft>() => useFormContext<Pick<VmDraft, Keys>>();
 
 export const NO_HOST_REASON = 'No host is ready to run VMs.';
-
-/** Returns whether a node is ready and has QEMU installed. */
-export const canRunVms = ({ status: { state, qemuVersion } }: Node): boolean =>
-  state === 'ready' && qemuVersion !== null;
 
 /** The vCPU and memory fields. */
 export const SizeFields = ({ focusesMemory = false }: { readonly focusesMemory?: boolean }) => {
@@ -63,7 +59,7 @@ type PlacementProps = {
 
 export const PlacementFields = ({ from, defaultPoolLabel }: PlacementProps) => {
   const { control } = useVmForm<'node' | 'pool'>();
-  const nodes = (useNodes().data?.items ?? []).filter((node) => canRunVms(node) && node.metadata.name !== from);
+  const nodes = (useNodes().data?.items ?? []).filter((node) => acceptsNewVms(node) && node.metadata.name !== from);
   const pools = useAllowedPools();
   const isMember = useIsMember();
   const nodeOptions = nodes.map(({ metadata: { name }, status: { freeMemoryBytes: free } }) => ({

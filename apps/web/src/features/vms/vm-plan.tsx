@@ -1,10 +1,17 @@
 // Shows the server's plan in a dialog: what the action would do to the VM, or why the action is not possible.
 
-import { PlanVmActionInputSchema, toRejectionError, type VmAction, type VmPlan } from '@quorate/core/api/vm-plans';
-import type { Vm } from '@quorate/core/api/vms';
+import {
+  PlanVmActionInputSchema,
+  PlanVmStorageInputSchema,
+  toRejectionError,
+  type VmAction,
+  type VmPlan,
+} from '@quorate/core/api/vm-plans';
+import type { CreateVmInput, Vm } from '@quorate/core/api/vms';
 import { keepPreviousData, skipToken, type UseQueryResult, useIsMutating, useQuery } from '@tanstack/react-query';
 import { Consequences } from '../../components/consequences';
 import { FailureNotice, ReadFailure } from '../../components/failure-notice';
+import { useToFullName } from '../../components/project-components';
 import { useTRPC } from '../../lib/api-context';
 import { toApiFailure } from '../../lib/api-failure';
 import { LIVE } from '../../lib/query-options';
@@ -40,3 +47,13 @@ export const useVmPlan = ({ metadata }: Vm, action: VmAction | null) => {
   const options = useTRPC().vms.planAction.queryOptions(input ?? skipToken, usePlanOptions());
   return showPlan(useQuery({ ...options, select: ({ vms }) => input && vms[0] }));
 };
+
+/** Follows the pool and the HA setting that the server would give a new VM. An invalid or null spec keeps the last plan. */
+export const useStoragePlan = (spec: CreateVmInput['spec'] | null) => {
+  const input = PlanVmStorageInputSchema.safeParse({ metadata: { name: useToFullName()('new') }, spec }).data;
+  const options = usePlanOptions();
+  const { data, isPlaceholderData } = useQuery(useTRPC().vms.planStorage.queryOptions(input ?? skipToken, options));
+  const failure = data?.haRejection && toApiFailure(toRejectionError(data.haRejection));
+  return { ...data, isCurrent: !isPlaceholderData, haProblem: failure ? `${failure.message} ${failure.hint}` : null };
+};
+export type StoragePlan = ReturnType<typeof useStoragePlan>;

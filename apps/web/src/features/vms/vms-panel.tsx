@@ -1,4 +1,5 @@
 import type { ListVmsOutput } from '@quorate/core/api/vms';
+import { acceptsNewVms } from '@quorate/core/nodes/node';
 import { ChevronLeft, ChevronRight, FileDiff, Import, Monitor, Plus, SearchX } from 'lucide-react';
 import { useState } from 'react';
 import { useSelection } from '../../components/bulk/selection';
@@ -19,7 +20,7 @@ import { Panel } from '../../ui/panel';
 import { useVmList, VMS_PER_PAGE, type VmList } from './use-vm-list';
 import { useVmActions } from './vm-actions';
 import { VmBulkActions } from './vm-bulk-actions';
-import { canRunVms, NO_HOST_REASON } from './vm-fields';
+import { NO_HOST_REASON } from './vm-fields';
 import { hasInvalidSelector, useVmFilter, VmFilters } from './vm-filters';
 import { VmTable } from './vm-table';
 
@@ -71,7 +72,7 @@ export const VmsPanel = () => {
 };
 
 const useCreateDisabledReason = (): string | null => {
-  const hasNoHost = useNodes().data?.items.some(canRunVms) === false;
+  const hasNoHost = useNodes().data?.items.some(acceptsNewVms) === false;
   return usePageContext().disabledReasonFor('developer') ?? (hasNoHost ? NO_HOST_REASON : null);
 };
 

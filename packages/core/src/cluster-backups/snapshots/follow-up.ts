@@ -2,7 +2,10 @@
  * Tracks the follow-up steps of a backup: the upload to an object store, and the success ping to a monitoring URL. A
  * failed follow-up does not fail the backup. The results are stored in the backup state of the replica.
  */
+
 import * as z from 'zod';
+import { stepsOf } from '../../steps/advice';
+import { type Step, StepsSchema } from '../../steps/step-schema';
 import { LifecycleProblemSchema } from './bucket-lifecycle';
 
 /** A failed attempt. `hint` says how to fix the failure. */
@@ -11,6 +14,7 @@ export const StoredFailureSchema = z.object({
   code: z.string(),
   message: z.string(),
   hint: z.string().optional(),
+  steps: StepsSchema,
 });
 
 const fields = {
@@ -52,10 +56,10 @@ export const recordFollowUpSuccess = (nowMs: number): FollowUpState => ({
 /** Returns the state after a failed attempt. */
 export const recordFollowUpFailure = (
   previous: FollowUpState,
-  failure: { readonly code: string; readonly message: string; readonly hint?: string },
+  failure: Omit<z.infer<typeof StoredFailureSchema>, 'atMs' | 'steps'> & { readonly steps?: readonly Step[] },
   nowMs: number,
 ): FollowUpState => ({
   lastSuccessAtMs: previous.lastSuccessAtMs,
-  lastFailure: { atMs: nowMs, code: failure.code, message: failure.message, hint: failure.hint },
+  lastFailure: { atMs: nowMs, code: failure.code, message: failure.message, hint: failure.hint, ...stepsOf(failure) },
   failuresInRow: previous.failuresInRow + 1,
 });

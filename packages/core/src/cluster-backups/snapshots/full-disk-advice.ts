@@ -1,5 +1,5 @@
 /** Says which steps free enough space when a cluster backup does not fit on its disk. */
-import { step } from '../../steps/advice';
+import { advice, joinAdvice, step, type Wording } from '../../steps/advice';
 import { formatBytes } from '../../text/format';
 import type { Retention } from './retention';
 
@@ -27,14 +27,14 @@ const TIERS = ['hourly', 'daily', 'weekly', 'monthly'] as const;
  * Returns the hint for a DISK_FULL error of a backup. A key in the replica's configuration overrides the cluster's
  * policy, so the hint names the file for such a key and the command for the others.
  */
-export const adviseOnFullDisk = (disk: FullDisk): string => {
+export const adviseOnFullDisk = (disk: FullDisk): Wording => {
   const { host, sizesBytes, deletedBytes, hasRecoveryPeriod, missingBytes, retention, setIn } = disk;
   const purge = `run "quorated backup purge --cluster" as root on ${host}`;
   if (deletedBytes >= missingBytes)
     return `Deleted backups still use ${formatBytes(deletedBytes)}. To free that space, ${purge}. Enlarge the disk so that it does not fill again, because it must also hold deleted backups during their recovery period.`;
   const fitting = countFitting(sizesBytes, missingBytes - deletedBytes);
   if (fitting === 0)
-    return `Deleting old backups would not free enough space. Enlarge the disk, or use a larger one: ${formatSettingSteps({ dir: 'DIR' }, setIn)}.`;
+    return advice`Deleting old backups would not free enough space. Enlarge the disk, or use a larger one: ${formatSettingSteps({ dir: 'DIR' }, setIn)}.`;
   const tiers = TIERS.filter((tier) => retention[tier] > 0);
   const values = {
     retention: Math.min(fitting, retention.newest),
@@ -45,7 +45,7 @@ export const adviseOnFullDisk = (disk: FullDisk): string => {
     ...tiers.map((tier) => `keep_${tier} is ${retention[tier]}`),
   ].join(', ');
   const lastStep = hasRecoveryPeriod ? `, and then ${purge} to free the space of the deleted backups` : '';
-  return `The disk has space for only ${fitting} retained ${fitting === 1 ? 'backup' : 'backups'} plus the next backup, but ${policy}. Enlarge the disk, or ${formatSettingSteps(values, setIn)}${lastStep}.`;
+  return advice`The disk has space for only ${fitting} retained ${fitting === 1 ? 'backup' : 'backups'} plus the next backup, but ${policy}. Enlarge the disk, or ${formatSettingSteps(values, setIn)}${lastStep}.`;
 };
 
 /** How many of the latest backups can stay if the oldest are deleted until `missingBytes` are free. */
@@ -58,7 +58,7 @@ const countFitting = (sizesBytes: readonly number[], missingBytes: number): numb
   return 0;
 };
 
-const formatSettingSteps = (values: Readonly<Record<string, string | number>>, setIn: FullDisk['setIn']): string => {
+const formatSettingSteps = (values: Readonly<Record<string, string | number>>, setIn: FullDisk['setIn']): Wording => {
   const entries = Object.entries(values);
   const flags = entries
     .filter(([key]) => setIn[key] === undefined)
@@ -67,8 +67,8 @@ const formatSettingSteps = (values: Readonly<Record<string, string | number>>, s
     .filter(([key]) => setIn[key] !== undefined)
     .map(([key, value]) => `workers.backup.${key} to ${value} in ${setIn[key]}`);
   const steps = [
-    ...(flags.length === 0 ? [] : [`run ${step('edit-cluster-backup-policy', null, flags.join(' '))}`]),
+    ...(flags.length === 0 ? [] : [advice`run ${step('edit-cluster-backup-policy', null, flags.join(' '))}`]),
     ...(edits.length === 0 ? [] : [`set ${edits.join(' and ')} and restart quorated`]),
   ];
-  return steps.join(', then ');
+  return joinAdvice(steps, ', then ');
 };

@@ -4,6 +4,7 @@
  */
 
 import { AppError } from '../../errors/app-error';
+import { stepsOf } from '../../steps/advice';
 import type { BackupState, CatalogRecord } from './catalog';
 import { summarizeObjectLock } from './object-lock-status';
 import { isOffSite } from './off-site-location';
@@ -216,7 +217,9 @@ const toReplicaStatus = ({
 });
 
 const toApiFailure = (failure: BackupState['lastFailure']): BackupStatus['replicas'][number]['lastFailure'] =>
-  failure === null ? null : { at: iso(failure.atMs), code: failure.code, message: failure.message, hint: failure.hint };
+  failure === null
+    ? null
+    : { at: iso(failure.atMs), code: failure.code, message: failure.message, hint: failure.hint, ...stepsOf(failure) };
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 const isoOrNull = (ms: number | null): string | null => (ms === null ? null : iso(ms));

@@ -1,6 +1,7 @@
 /** The schemas that report the snapshots of a cluster, their copies, and the status of its backups. */
 
 import * as z from 'zod';
+import { StepsSchema } from '../../steps/step-schema';
 import { ContinuousStatusSchema } from './continuous';
 import { SnapshotEncodingSchema } from './encoding';
 import { SnapshotOriginSchema } from './manifest';
@@ -71,6 +72,7 @@ const FailureSchema = z.object({
   code: z.string(),
   message: z.string(),
   hint: z.string().optional().describe('How to fix the failure.'),
+  steps: StepsSchema,
 });
 
 /**

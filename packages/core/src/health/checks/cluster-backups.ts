@@ -42,7 +42,7 @@ const LIFECYCLE_PROBLEMS = {
 type FailureFacts = {
   readonly name: string;
   readonly message: string;
-  readonly hint?: string | undefined;
+  readonly hint?: Wording | undefined;
   readonly failuresInRow: number;
   readonly agoMs: number;
 };

@@ -1,10 +1,14 @@
 // The health checks about VMs, their nodes and high availability.
 
-import { advice, step } from '../../steps/advice';
+import { type Advice, advice, step } from '../../steps/advice';
 import { pluralize } from '../../text/format';
 import { HA_STATE_TEXTS } from '../../text/ha-states';
 import { defineCheck, definePublishedCheck } from '../declaration';
 import { countVms, describeFirst, shorten, stepForVms } from '../format-list';
+
+/** Adds the step to a text that asks to confirm that a VM's old host is off. The VM's condition has only the text. */
+export const withConfirmOffStep = (text: string, host: string): Advice =>
+  advice`${text} Confirm with ${step('confirm-host-off', host)}.`;
 
 /** The VM states that need an operator, with their descriptions. */
 export const FAILED_VM_STATES = {
@@ -91,7 +95,7 @@ export const vmChecks = {
         'An HA VM is down, because its old host may still write to its disks, no host can run it, its starts fail, it keeps crashing, or a revert was interrupted.',
       evidence: describeFirst(vms, ({ vm, reason }) => `${vm}: ${shorten(reason)}`),
       remedy:
-        vms.find(({ oldHost }) => oldHost !== undefined)?.reason ??
+        vms.flatMap(({ reason, oldHost }) => (oldHost === undefined ? [] : withConfirmOffStep(reason, oldHost)))[0] ??
         advice`If no host can run the VM, repair or add a host, or stop other VMs. Otherwise, fix the cause that ${stepForVms('show-vm', vms)} reports. The VM then starts automatically. After repeated crashes or an interrupted revert, run ${stepForVms('start-vm', vms)}.`,
     }),
   }),

@@ -9,6 +9,7 @@ import type { BackupStatus } from '@quorate/core/cluster-backups/snapshots/repor
 import { isVerified } from '@quorate/core/cluster-backups/snapshots/verification';
 import type { KitProblem } from '@quorate/core/cluster-restore/recovery/kit';
 import { type BackupHealth, NO_BACKUPS } from '@quorate/core/health/backup-health';
+import { withSteps } from '@quorate/core/steps/advice';
 import type { Clock } from '@quorate/kit/clock';
 import { memoizeLast } from '@quorate/kit/memoize';
 import type { BackupsStore, FoundSnapshot } from './store';
@@ -49,7 +50,9 @@ export const createBackupMonitor = (clock: Pick<Clock, 'now'>) => {
         newestVerifiedAtMs: toTime(status.newestVerifiedAgeMs),
         targetAgeMs: status.targetAgeMs,
         failing: states.flatMap(({ replica, lastFailure, failuresInRow }) =>
-          lastFailure === null || failuresInRow === 0 ? [] : [{ name: replica, failuresInRow, ...lastFailure }],
+          lastFailure === null || failuresInRow === 0
+            ? []
+            : [{ name: replica, failuresInRow, ...lastFailure, hint: toHint(lastFailure) }],
         ),
         following: states.flatMap(listFollowUpFailures),
         ...places,
@@ -114,7 +117,7 @@ const listFollowUpFailures = ({ replica, offSite, ping }: BackupState): BackupHe
             name: replica,
             place,
             message: lastFailure.message,
-            hint: lastFailure.hint,
+            hint: toHint(lastFailure),
             atMs: lastFailure.atMs,
             failuresInRow,
           },
@@ -161,3 +164,5 @@ export const findCorruptSnapshots = (entries: readonly FoundSnapshot[]): Corrupt
       : [{ replica, name, check: failed.check, detail: failed.detail, hasOther: verifiedNames.has(name) }];
   });
 };
+
+const toHint = ({ hint, steps }: NonNullable<BackupState['lastFailure']>) => hint && withSteps(hint, steps);

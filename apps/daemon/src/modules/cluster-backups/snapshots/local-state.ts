@@ -2,10 +2,12 @@
  * Holds this replica's backup state in memory, and publishes changes to etcd so that other replicas and the API can
  * read them. The in-memory state keeps working while etcd is unavailable.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { BackupState } from '@quorate/core/cluster-backups/snapshots/catalog';
 import { isSameBucket } from '@quorate/core/cluster-backups/snapshots/off-site-location';
 import { type AppError, errorChain } from '@quorate/core/errors/app-error';
+import { stepsOf } from '@quorate/core/steps/advice';
 import type { Clock } from '@quorate/kit/clock';
 import type { Logger } from '@quorate/kit/logger';
 import { tryGetFreeBytes } from './snapshot-dir';
@@ -61,17 +63,17 @@ export const createLocalBackupState = (
     succeeded: (): void => {
       state = { ...state, lastSuccessAtMs: clock.now(), lastFailure: null, failuresInRow: 0 };
     },
-    failed: ({ code, message, hint }: AppError): void => {
+    failed: ({ code, message, hint, steps }: AppError): void => {
       state = {
         ...state,
-        lastFailure: { atMs: clock.now(), code, message, hint },
+        lastFailure: { atMs: clock.now(), code, message, hint, ...stepsOf({ steps }) },
         failuresInRow: state.failuresInRow + 1,
       };
     },
     /** Records a problem that does not count as a failed backup. Returns false if the problem is already recorded. */
-    recordProblem: ({ code, message, hint }: AppError): boolean => {
+    recordProblem: ({ code, message, hint, steps }: AppError): boolean => {
       if (state.lastFailure?.code === code && state.lastFailure.message === message) return false;
-      state = { ...state, lastFailure: { atMs: clock.now(), code, message, hint } };
+      state = { ...state, lastFailure: { atMs: clock.now(), code, message, hint, ...stepsOf({ steps }) } };
       return true;
     },
     /** Clears the last failure after a problem with the backup directory is resolved. */

@@ -27,7 +27,7 @@ describe('the reboot of a host', () => {
     for (const vm of [WEB, DB])
       expect(await createChecks([vm]).rebootSafe({ id: '1' }, signal)).toMatchObject({
         isSafe: false,
-        reasons: [expect.stringMatching(new RegExp(`1 VM \\(${vm.name}\\).*"quorate host maintenance --vms-only r1"`))],
+        reasons: [expect.stringMatching(new RegExp(`1 VM \\(${vm.name}\\).*maintenance first`))],
       });
   });
 

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Host, ListHostsOutput, ListHostUpdatesOutput } from '@quorate/core/api/hosts';
 import { isAppError, toAppError } from '@quorate/core/errors/app-error';
 import type { PublishedFacts } from '@quorate/core/health/catalog';
+import { getHostState } from '@quorate/core/hosts/host-state';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
 import pMap from 'p-map';
@@ -114,6 +115,7 @@ const describeHost = (host: ClusterHost, observed: Observation | undefined): Hos
     isReplica: member !== null,
     isNode: node !== null,
     isOnline,
+    state: getHostState(host),
     quorateVersion: getRunningVersion(host),
     problem: isOnline ? problem : 'the host is offline',
     report: observed?.report ?? null,

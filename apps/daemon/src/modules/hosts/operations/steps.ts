@@ -4,7 +4,6 @@ import type { HostStep } from '@quorate/core/api/host-operations';
 import { isUp } from '@quorate/core/cluster/member';
 import { toAppError } from '@quorate/core/errors/app-error';
 import { hasPendingRelease, listUpdateGaps } from '@quorate/core/hosts/updates';
-import { step } from '@quorate/core/steps/advice';
 import { poolCalls } from '@quorate/core/storage/pool-calls';
 import { HOUR_MS, MINUTE_MS } from '@quorate/core/units';
 import { downtimeError, listUnconfirmed } from '@quorate/core/vms/downtime';
@@ -276,7 +275,7 @@ const returnHost: Step = async (deps, input) => {
   if (!host.node.isAlive && record.isCanceled)
     return {
       ...done,
-      notes: [`The host is offline. Run ${step('end-host-maintenance', host.name)} when it is back.`, ...left],
+      notes: ['The host is offline. End its maintenance when it is back.', ...left],
     };
   if (host.node.state === 'maintenance') await nodes.uncordon(host.name, context);
   const unfinished = await returnVms(deps, input);

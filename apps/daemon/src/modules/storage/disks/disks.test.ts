@@ -7,7 +7,7 @@ import { findHostProblems } from '../../hosts/inventory/problems';
 import type { HostRecord } from '../../nodes/host-service/reports';
 import { toJobMutation } from '../../resources/api/writer';
 import type { DisksDeps } from './deps';
-import { createDiskPool, deleteDiskPool } from './local-pools';
+import { checkDiskPoolDeletion, createDiskPool, deleteDiskPool } from './local-pools';
 import { renderDiskMetrics } from './metrics';
 import { findMissingMounts, mountNfs } from './nfs';
 
@@ -37,7 +37,12 @@ const createCluster = (pools: readonly object[], failures: Readonly<Record<strin
     refresh: async () => undefined,
     pools: {
       known: async () => pools,
-      pools: { create: () => step('create'), delete: () => step('delete') },
+      pools: {
+        create: () => step('create'),
+        delete: () => step('delete'),
+        checkDelete: () => step('check delete'),
+        checkNodeRemoval: () => step('check removal'),
+      },
       requireNoNewExposure: async ({ nodes }: { nodes: string[] }) => {
         if (nodes.includes('n2')) throw new AppError('BACKUP_LOCATION_UNTRUSTED', { message: 'n2 is not trusted' });
       },
@@ -69,6 +74,17 @@ describe('a pool on disks', () => {
     const input = { name: 'n1', pool: 'fast', uuid: '', eraseFiles: true };
     await expect(deleteDiskPool(deps, input, mutation)).rejects.toThrow('in use');
     expect(steps).toEqual(expected);
+  });
+
+  it.each([
+    [['n1'], 'check delete'],
+    [['n1', 'n2'], 'check removal'],
+  ])('on the nodes %j is checked for users without a change', async (nodes, check) => {
+    const failures = { [check]: new AppError('IN_USE', { message: 'in use' }) };
+    const { deps, steps } = createCluster([toPool('fast', { nodes })], failures);
+    const input = { name: 'n1', pool: 'fast', uuid: '', eraseFiles: true };
+    await expect(checkDiskPoolDeletion(deps, input, signal)).rejects.toThrow('in use');
+    expect(steps).toEqual(['n1 deleteDiskPool check', check]);
   });
 });
 

@@ -90,6 +90,34 @@ export const wipeDisks = async (deps: WipeDeps, input: WipeDisksInput, { audit, 
   return { name, disks: request.disks.map(({ id }) => id) };
 };
 
+/** Asks the host whether it would erase the file system. Returns null if the host has none, or else its registered pool. */
+const planErase = async (deps: Deps, { name, ...request }: DeleteDiskPoolInput, signal: AbortSignal) => {
+  const path = getMountPoint(request.pool);
+  findHost(await deps.listHosts(signal), name);
+  const { wasPresent } = await deps.calls(name).call('deleteDiskPool', { ...request, dryRun: true }, signal);
+  if (!wasPresent) return null;
+  const users = (await deps.pools.known(signal)).filter(
+    ({ place, nodes }) => nodes.includes(name) && `${place.path}/`.startsWith(`${path}/`),
+  );
+  const other = users.find(({ place }) => place.name !== request.pool);
+  if (other !== undefined)
+    throw new AppError('IN_USE', { message: `storage pool ${other.place.name} is also stored in ${path}` });
+  return { registered: users[0] };
+};
+
+const noFileSystemError = ({ name, pool }: DeleteDiskPoolInput): AppError =>
+  new AppError('NOT_FOUND', { message: `host ${name} has no file system for storage pool ${pool}` });
+
+/** Fails as `deleteDiskPool` would fail now, without a change. */
+export const checkDiskPoolDeletion = async (deps: Deps, input: DeleteDiskPoolInput, signal: AbortSignal) => {
+  const { name, pool } = input;
+  const plan = await planErase(deps, input, signal);
+  if (plan === null) throw noFileSystemError(input);
+  if (plan.registered?.nodes.length === 1) await deps.pools.pools.checkDelete(pool, signal);
+  else if (plan.registered) await deps.pools.pools.checkNodeRemoval(plan.registered, name, signal);
+  return { name, pool, path: getMountPoint(pool) };
+};
+
 /**
  * Removes the host from the pool, or deletes the pool if the host is its last node. Then erases the file system.
  *
@@ -101,20 +129,14 @@ export const deleteDiskPool = async (deps: Deps, input: DeleteDiskPoolInput, mut
   const { audit, idempotency, signal } = mutation;
   const path = getMountPoint(pool);
   audit.change({ target: name, before: request, after: null });
-  findHost(await deps.listHosts(signal), name);
-  const { wasPresent } = await deps.calls(name).call('deleteDiskPool', { ...request, dryRun: true }, signal);
-  if (!wasPresent && idempotency.isRetry) return { name, pool, path };
-  if (!wasPresent)
-    throw new AppError('NOT_FOUND', { message: `host ${name} has no file system for storage pool ${pool}` });
-  const users = (await deps.pools.known(signal)).filter(
-    ({ place, nodes }) => nodes.includes(name) && `${place.path}/`.startsWith(`${path}/`),
-  );
-  const other = users.find(({ place }) => place.name !== pool);
-  if (other !== undefined)
-    throw new AppError('IN_USE', { message: `storage pool ${other.place.name} is also stored in ${path}` });
+  const plan = await planErase(deps, input, signal);
+  if (plan === null && idempotency.isRetry) return { name, pool, path };
+  if (plan === null) throw noFileSystemError(input);
+  const { registered } = plan;
   // Both changes fail while the pool has VM disks, backups or the only copy of an image on this node.
-  if (users[0]?.nodes.length === 1) await deps.pools.pools.delete({ name: pool, confirm: pool }, toStep(mutation));
-  else if (users[0]) await editNodes(deps, { pool, edit: (nodes) => nodes.filter((node) => node !== name) }, mutation);
+  if (registered?.nodes.length === 1) await deps.pools.pools.delete({ name: pool, confirm: pool }, toStep(mutation));
+  else if (registered)
+    await editNodes(deps, { pool, edit: (nodes) => nodes.filter((node) => node !== name) }, mutation);
   await deps.calls(name).call('deleteDiskPool', { ...request, dryRun: false }, signal);
   await refreshHosts(deps, [name], signal);
   return { name, pool, path };

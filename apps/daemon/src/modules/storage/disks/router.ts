@@ -62,6 +62,19 @@ export const hostDisksRouter = t.router({
     .output(ReplaceDiskOutputSchema)
     .mutation(({ ctx, input, signal }) => ctx.services.hostDisks.replace(input, toMutationContext(ctx, signal))),
 
+  checkDeletePool: adminProcedure
+    .meta({
+      rest: {
+        ...rest,
+        method: 'GET',
+        path: `${POOLS}/{pool}/delete-check`,
+        summary: 'Fail as the deletion of the disk pool would fail now, without deleting it',
+      },
+    })
+    .input(DeleteDiskPoolInputSchema)
+    .output(DiskPoolOutputSchema)
+    .query(({ ctx, input, signal = ctx.closing }) => ctx.services.hostDisks.checkDeletePool(input, signal)),
+
   deletePool: adminProcedure
     .meta({
       rest: {

@@ -8,7 +8,7 @@ import { findHost } from '../../nodes/host-service/cluster-hosts';
 import { renderUpdateMetrics } from '../../nodes/host-service/update-metrics';
 import { toJobMutation } from '../../resources/api/writer';
 import type { WipeDeps } from './deps';
-import { createDiskPool, deleteDiskPool, replaceDisk, wipeDisks } from './local-pools';
+import { checkDiskPoolDeletion, createDiskPool, deleteDiskPool, replaceDisk, wipeDisks } from './local-pools';
 import { renderDiskMetrics } from './metrics';
 import { extendPool, findMissingMounts, listNfsPools, mountNfs, unmountNfs } from './nfs';
 
@@ -55,6 +55,7 @@ export const startHostDisks = (context: DisksContext, deps: ServiceDeps) => {
       createPool: createDiskPool.bind(null, localDeps),
       replace: replaceDisk.bind(null, localDeps),
       wipe: wipeDisks.bind(null, localDeps),
+      checkDeletePool: checkDiskPoolDeletion.bind(null, localDeps),
       deletePool: deleteDiskPool.bind(null, localDeps),
       mountNfs: mountNfs.bind(null, deps),
       unmountNfs: unmountNfs.bind(null, deps),

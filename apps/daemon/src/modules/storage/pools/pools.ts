@@ -146,6 +146,10 @@ export const createPools = (deps: PoolsDeps) => {
         requireReadable(poolKind, name, current);
         return requireUnused(deps, { name, nodes: null }, signal);
       }),
+    /** Throws `IN_USE` if an update that removes the node from the pool would. */
+    checkNodeRemoval: async ({ place, isShared }: KnownPool, node: string, signal: AbortSignal): Promise<void> => {
+      await requireUnused(deps, { name: place.name, nodes: [node], keepsBackups: isShared }, signal);
+    },
     /** Enqueues a scan of the pool. Throws `NOT_FOUND`. */
     scan: async (name: string, { actor, audit, idempotency, signal }: AuditedMutationContext): Promise<PoolTask> => {
       await findPool(deps, name, signal);

@@ -23,7 +23,7 @@ import { alreadyExistsError, uuidFromBytes } from '../../resources/api/writer';
 import type { StoredVm } from '../../resources/definitions/vm';
 import { getDiskOptions, getExcludedSlots } from '../../resources/definitions/vm-backup-devices';
 import { createNewVmPlacer } from '../placement/place-new-vm';
-import { getRequirements, planPlacementRules, readPlacementState } from '../placement/placement-state';
+import { getRequirements, readPlacementState } from '../placement/placement-state';
 import { readProjectLimits } from '../state/admission';
 import type { VmsDeps } from '../state/deps';
 import { toAuditedVm } from '../state/describe';
@@ -36,11 +36,10 @@ import { readCopyWarnings } from './copy-warnings';
 import { getCpuWarnings } from './cpu-warnings';
 import { applyDefaultPool } from './default-pool';
 import { readProxyWarnings } from './edit-nics';
-import { planNewSettings } from './hardware';
 import { resolveIsos } from './isos';
-import { applyImageDefaults } from './new-vm-image';
+import { planNewVmStorage, resolveNewVm } from './new-vm-request';
 import { getDeviceWarnings } from './plan-devices';
-import { choosePool, planNewVmDisks, withShortForms } from './plan-disks';
+import { choosePool, planNewVmDisks } from './plan-disks';
 import { listSpaceConsequences } from './pool-space';
 import { explainPlacementError, planRestoredVm, type RestoreRequest } from './restore-plan';
 import { waitForFirstNode } from './wait-for-local-node';
@@ -97,32 +96,21 @@ export const planCreate = async (
 ): Promise<TaskPlan> => {
   const { signal } = context;
   const { name, project = DEFAULT_PROJECT, labels, description } = input.metadata;
-  const request = withShortForms(input.spec);
+  const resolved = await resolveNewVm(deps, input, signal);
+  const { request, cluster, limits, settings, placement, image, iso, cpus, memoryBytes, diskBytes } = resolved;
   const { cloudInit, nics: nicSpecs = DEFAULT_NICS } = request;
   const start = request.powerState !== 'stopped';
-  const [cluster, limits] = await Promise.all([
-    readPlacementState(deps, signal),
-    readProjectLimits(deps, project, signal),
-  ]);
   const { nodes } = cluster;
   const deviceRequest = { name, project, devices: request.devices };
   requireUsableDevices({ ...deviceRequest, ha: request.ha }, cluster.devices);
-  const { image, iso, cpus, memoryBytes, diskBytes } = await applyImageDefaults(
-    deps,
-    { project, request, nodes },
-    signal,
-  );
-  const placement = planPlacementRules(deps, { project }, request);
   // The node is not known yet. Placement checks the port forwards against each candidate node.
   const requests = nicSpecs.map(({ forwards = [], ...nic }) => ({ ...nic, forwards }));
   const nics = await cluster.planNics({ name, project, requests, currentNics });
   const { fields, volume } = newVmIdentity(deps, { name, project }, context);
   if (!start) cluster.requireSizeFits({ name, cpus, memoryBytes });
-  const settings = planNewSettings({ input: request, image: (image ?? iso)?.defaults, nodes });
   const seedPlan = await planNewSeed(deps, { id: fields.id, name, cloudInit, image, nics, settings }, context);
   const isos = await resolveIsos(deps, { vm: { project }, secondIso: request.secondIso }, signal);
-  const { findHaProblem } = deps.pools;
-  const storage = await applyDefaultPool(request, { cluster, limits, settings, placement, findHaProblem });
+  const storage = await applyDefaultPool(request, resolved);
   const { ha = false } = storage;
   const pool = await choosePool(storage, cluster, limits);
   const first = { pool, sizeBytes: diskBytes, image: image?.name ?? null };
@@ -337,6 +325,7 @@ export const createProvisioning = (deps: VmsDeps, watch: (task: VmTask) => void)
     /** Creates a VM. Throws `CONFLICT`, `NOT_FOUND`, `IMAGE_INVALID`, `QUOTA_EXCEEDED`, and placement errors. */
     create: (input: CreateVmInput, context: RequestContext) =>
       submit({ name: input.metadata.name, kind: 'vm.create' }, () => planCreate(deps, input, context), context),
+    planStorage: planNewVmStorage.bind(null, deps),
     /** Restores a backup as a new VM. Throws the same errors as `create`. */
     restore: (input: RestoreRequest, context: RequestContext) =>
       submit({ name: input.as, kind: 'vm.restore' }, () => planRestore(deps, input, context), context),

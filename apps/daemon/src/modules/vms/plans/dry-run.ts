@@ -2,9 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import type { VmPlan } from '@quorate/core/api/vm-plans';
+import { toRejection, type VmPlan } from '@quorate/core/api/vm-plans';
 import { isAppError } from '@quorate/core/errors/app-error';
-import { stepsOf } from '@quorate/core/steps/advice';
 import type { Effects } from '../../../platform/store/txn';
 import type { RequestContext } from '../state/tasks';
 
@@ -48,7 +47,6 @@ export const toPlan = async (name: string, effects: Promise<string[]>, signal: A
     return { name, rejection: null, effects: await effects };
   } catch (error) {
     if (signal.aborted || !isAppError(error)) throw error;
-    const { code, message, hint } = error;
-    return { name, rejection: { code, message, hint, ...stepsOf(error) }, effects: [] };
+    return { name, rejection: toRejection(error), effects: [] };
   }
 };

@@ -1,9 +1,16 @@
-// The tRPC and REST routes that plan an action on VMs, and the restore of a backup as a new VM.
+// The tRPC and REST routes that plan an action on VMs, the storage of a new VM, and the restore of a backup as a new VM.
 
 import { RestoreVmBackupInputSchema } from '@quorate/core/api/vm-backups';
-import { PlanVmActionInputSchema, VmActionPlanSchema, VmPlanSchema } from '@quorate/core/api/vm-plans';
+import {
+  PlanVmActionInputSchema,
+  PlanVmStorageInputSchema,
+  VmActionPlanSchema,
+  VmPlanSchema,
+  VmStoragePlanSchema,
+} from '@quorate/core/api/vm-plans';
 import { t } from '../../../platform/rpc/init';
 import { operatorProcedure } from '../../../platform/rpc/procedures';
+import { NEW_NAME } from '../../../platform/rpc/project-access';
 import { withAntiSpoofing } from '../../resources/admission/nic-rules';
 import { FILTERED } from '../../resources/admission/route-rules';
 import { RESTORE_RULE } from '../../vm-backups/router';
@@ -21,6 +28,14 @@ export const actionPlanRouter = t.router({
     .input(PlanVmActionInputSchema)
     .output(VmActionPlanSchema)
     .query(({ ctx, input, signal = ctx.closing }) => planAction(ctx.services, input, { actor: ctx.actor, signal })),
+  planStorage: operatorProcedure
+    .meta({
+      project: { names: [NEW_NAME] },
+      rest: { ...REST, path: '/v1/vm-storage-plan', summary: 'Preview the pool and the high availability of a new VM' },
+    })
+    .input(PlanVmStorageInputSchema)
+    .output(VmStoragePlanSchema)
+    .query(({ ctx, input, signal = ctx.closing }) => ctx.services.vms.planStorage(input, signal)),
 });
 
 export const restorePlanRouter = t.router({

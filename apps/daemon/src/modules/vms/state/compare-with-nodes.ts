@@ -5,7 +5,6 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { maxRevision } from '@quorate/core/cluster-restore/restore/revision-bump';
-import { step } from '@quorate/core/steps/advice';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { runLoop } from '@quorate/kit/loop';
@@ -195,7 +194,7 @@ const finishPass = async (deps: VmsDeps, pass: Pass, nodes: readonly string[]): 
       toChange(
         vm,
         'adopted',
-        `The VM on host ${vm.node} stays unmanaged (${vm.reason}). Unless you run ${step('adopt-vm')}, its NICs are blocked after the hold.`,
+        `The VM on host ${vm.node} stays unmanaged (${vm.reason}). Unless you adopt the VM, its NICs are blocked after the hold.`,
       ),
     );
   await listChanges(pass, unmanaged);

@@ -5,7 +5,7 @@
 
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { AppError } from '@quorate/core/errors/app-error';
-import { advice, step, type Wording } from '@quorate/core/steps/advice';
+import { withConfirmOffStep } from '@quorate/core/health/checks/vms';
 import {
   type FencedPool,
   type Fencing,
@@ -26,7 +26,7 @@ type Writer = Pick<NodeRecord, 'name' | 'isAlive' | 'sinceMs' | 'mounts' | 'moun
 };
 type PlacedVm = Pick<VmRecord, 'node' | 'spec'>;
 /** Why a VM's disks must not be opened yet, as a clause, and what to do about it, as sentences. */
-export type OldWriter = { readonly cause: string; readonly hint: Wording };
+export type OldWriter = { readonly cause: string; readonly hint: string };
 
 const LOCK_CHECK_TIMEOUT_MS = 5_000;
 
@@ -87,7 +87,7 @@ export const findUnconfirmedWriter = (view: WriterView, vm: PlacedVm): OldWriter
   const host = `${isFormer ? 'the former host' : 'host'} ${vm.node}`;
   return {
     cause: `${host} may still write to its disks, which storage pool ${volume.pool.name} cannot prevent`,
-    hint: advice`${isFormer ? 'Power off that server' : 'Reconnect the host, or power it off'} and confirm that with ${step('confirm-host-off', vm.node)}.`,
+    hint: `${isFormer ? 'Power off that server' : 'Reconnect the host, or power it off'} and confirm that it is off.`,
   };
 };
 
@@ -122,10 +122,14 @@ export const findOldWriter = async (
     return `no host can check whether its old guest on host ${vm.node} has closed volume ${volume.name}`;
   };
   const cause = (await Promise.all(view.listVolumes(vm, 'image-locks').map(checkLock))).find((found) => found !== null);
-  const hint = advice`Reconnect host ${vm.node}, or end the VM's QEMU process there. If the host is off, run ${step('confirm-host-off', vm.node)}.`;
+  const hint = `Reconnect host ${vm.node}, or end the VM's QEMU process there. If the host is off, confirm that it is off.`;
   return cause === undefined ? null : { cause, hint };
 };
 
 /** Builds the retryable `VM_BUSY` for a request that would open the VM's disks. */
-export const oldWriterError = ({ spec }: PlacedVm, { cause, hint }: OldWriter): AppError =>
-  new AppError('VM_BUSY', { message: `VM ${spec.name} must wait, because ${cause}`, hint, data: { isFinal: false } });
+export const oldWriterError = ({ spec, node }: PlacedVm, { cause, hint }: OldWriter): AppError =>
+  new AppError('VM_BUSY', {
+    message: `VM ${spec.name} must wait, because ${cause}`,
+    hint: withConfirmOffStep(hint, node),
+    data: { isFinal: false },
+  });
