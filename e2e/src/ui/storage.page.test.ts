@@ -93,6 +93,8 @@ test.describe('pools and images', () => {
     expect(JSON.stringify(inputs)).not.toContain('secret');
     replica.clearPatches();
     await page.reload();
+    // The next test navigates on the client side, which needs the loaded page.
+    await expect(page.getByRole('row', { name: /^shared/ })).toBeVisible();
   });
 
   test('imports an image from a URL with a SHA-512 checksum', async ({ page, replica, vmsPage }) => {
