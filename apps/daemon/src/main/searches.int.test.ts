@@ -90,7 +90,7 @@ it('searches the audit log', async () => {
     const { entries, nextCursor } = await log.list({ text, cursor, limit: 7 }, signal);
     return { names: entries.map(({ target }) => target), nextCursor };
   };
-  await expectMatches(search, { ...MATCH_COUNTS, 'bra "übung': 0 });
+  await expectMatches(search, MATCH_COUNTS);
 });
 
 it('searches events', async () => {

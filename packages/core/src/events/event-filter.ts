@@ -49,5 +49,5 @@ export const listStoredEventWords = (text = ''): string[] => {
 
 const toSearchText = ({ type, subject, detail, event_src_id: replica }: QuorateEvent): string => {
   const { before = '', after } = EVENT_SENTENCES[type];
-  return `${type} ${before} ${subject} ${after} ${detail} ${replica}`.toLowerCase();
+  return `${before} ${subject} ${after} ${detail}\n${type} ${subject} ${detail} ${replica}`.toLowerCase();
 };

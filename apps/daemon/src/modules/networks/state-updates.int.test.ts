@@ -148,7 +148,7 @@ const readStatus = async (name: string, project: string, generation = 1) => {
     fullName: toFullName(name, project),
     project,
     generation,
-    createdAt: null,
+    createdAt: '2026-01-02T03:04:05.000Z',
   });
   return { ...condition, observedGeneration };
 };

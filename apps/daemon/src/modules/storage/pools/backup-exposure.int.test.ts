@@ -29,6 +29,7 @@ const rejection = (...nodes: string[]) => ({ code: 'BACKUP_LOCATION_UNTRUSTED', 
 const warning = (nodes: string) => ({
   code: 'VM_BACKUP_REPOSITORY_EXPOSED',
   message: expect.stringContaining(`storage pool nas on these hosts, which are not trusted: ${nodes}.`),
+  steps: ['copy-vm-backup', 'trust-host'].map((action) => expect.objectContaining({ action })),
 });
 
 let server: ServiceEtcd;
