@@ -44,8 +44,15 @@ export const checks = [
  * `smoke` and `ui-smoke`. There are at most twelve in total, so a new story must replace one.
  */
 const stories = [
-  ...['ceph', 'npm-package', 'quorum-lost', 'restore', 'rolling-upgrade', 'specification'],
-  ...['vm-ha', 'vm-migration', 'vm-restore-in-place'],
+  'ceph',
+  'npm-package',
+  'quorum-lost',
+  'restore',
+  'rolling-upgrade',
+  'specification',
+  'vm-ha',
+  'vm-migration',
+  'vm-restore-in-place',
 ];
 const uiStories = ['failover'];
 

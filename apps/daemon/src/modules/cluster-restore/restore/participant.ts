@@ -3,6 +3,7 @@
  * data next to its current data, commits when ordered to, and deletes the prepared data on an abort.
  */
 
+import assert from 'node:assert/strict';
 import { createHash, type Hash } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
@@ -209,11 +210,12 @@ const prepareData = async (deps: ParticipantDeps, operation: RestoreOperation): 
     throw new AppError('RESTORE_REFUSED', { message: 'the restore request does not specify a backup' });
   await discardPrepared(etcdDir, id);
   const self = operation.voters.find(({ name }) => name === deps.selfName);
+  assert(self, 'only a voter prepares a restore');
   const initialCluster = operation.voters.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(',');
   const target = {
     dataDir: stagingDirPath(etcdDir, id),
     name: deps.selfName,
-    peerUrl: self?.peerUrl ?? '',
+    peerUrl: self.peerUrl,
     initialCluster,
   };
   const bumpRevision = revisionBump({ reached: operation.reachedRevision ?? null, snapshot: source.revision });

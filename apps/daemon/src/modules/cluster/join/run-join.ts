@@ -3,6 +3,7 @@
  * files are installed. Also rolls a failed join back. See DESIGN.md.
  */
 
+import assert from 'node:assert/strict';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { Joiner } from '@quorate/core/join/wire';
@@ -89,7 +90,8 @@ export const runJoin = async (
     },
     state,
   );
-  return { state: installed, initialCluster: installed.response?.initialCluster ?? '' };
+  assert(installed.response, 'an installed join has a response');
+  return { state: installed, initialCluster: installed.response.initialCluster };
 };
 
 /**
