@@ -68,3 +68,8 @@ describe('lists', () => {
     expect((await run('task list --json')).err).toContain('Older results are omitted');
   });
 });
+
+it('stores the line endings of a value from standard input, without the last one', async () => {
+  await run('kv put settings -', { input: 'a=1\r\nb=2\r\n' });
+  expect(await getCluster().api.kv.get.query({ key: 'settings' })).toMatchObject({ value: 'a=1\r\nb=2' });
+});

@@ -33,7 +33,7 @@ export type Terminal = {
   /** Reads all of standard input with `decodeText`. Throws `INVALID_INPUT` if it exceeds `maxBytes`, by default 64 KiB. */
   readonly readInput: (maxBytes?: number) => Promise<string>;
   /** Like `readInput`, but does not decode the input. */
-  readonly readInputBytes: () => Promise<Buffer>;
+  readonly readInputBytes: (maxBytes?: number) => Promise<Buffer>;
   /** Returns standard input as bytes. Undefined if standard input is a terminal. */
   readonly openInput?: (() => Readable) | undefined;
   /**

@@ -18,6 +18,7 @@ import {
 } from '@quorate/core/api/kv';
 import { AppError } from '@quorate/core/errors/app-error';
 import { formatBytes, formatTime } from '@quorate/core/text/format';
+import { decodeUtf8 } from '@quorate/core/text/user-text';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';
 import type { Session } from '../session';
 import type { CommandFactory } from '../usage/command-factory';
@@ -81,7 +82,10 @@ const putCommand: CommandFactory = (run) =>
       run(async (session, options: VersionOption, [key = '', valueArgument = '']) => {
         const value =
           valueArgument === '-'
-            ? (await session.terminal.readInput(KV_VALUE_MAX_BYTES + 1)).replace(/\n$/, '')
+            ? decodeUtf8(await session.terminal.readInputBytes(KV_VALUE_MAX_BYTES + 2), 'standard input').replace(
+                /\r?\n$/,
+                '',
+              )
             : valueArgument;
         const input = validateInput(PutKvInputSchema, { key, value, ...parseVersionCondition(options) }, 'kv put');
         const result = await (await session.connect()).request(PutKvOutputSchema, (api, callOptions) =>
