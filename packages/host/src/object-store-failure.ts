@@ -118,9 +118,8 @@ export const toObjectStoreError = (error: unknown, store: StoreInfo): AppError =
 
 const HINTS: Readonly<Record<string, string>> = {
   InvalidAccessKeyId:
-    'The object store does not recognize this access key. Check workers.backup.s3.access_key_id and workers.backup.s3.endpoint.',
-  SignatureDoesNotMatch:
-    'The secret key does not match the access key. Check workers.backup.s3.secret_access_key or secret_access_key_path.',
+    'The object store does not recognize this access key. Check the access key ID and the endpoint (workers.backup.s3).',
+  SignatureDoesNotMatch: 'The secret key does not match the access key. Check the secret key (workers.backup.s3).',
 };
 
 type Failure = z.output<typeof FailureSchema>;

@@ -54,8 +54,9 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
     <StatusMessage topic="outage" tone="critical" role="alert" title={title}>
       <p>
         {isAlone && 'Try the dashboard of another host first. '}
-        {reachable} of {formatPlural(voters, 'voter')} {reachable === 1 ? 'is' : 'are'} reachable, and quorum requires{' '}
-        {needed}. Data shown by {status.servedBy.name} may be out of date.{' '}
+        {voters > 0 &&
+          `${reachable} of ${formatPlural(voters, 'voter')} ${reachable === 1 ? 'is' : 'are'} reachable, and quorum requires ${needed}. `}
+        Data shown by {status.servedBy.name} may be out of date.{' '}
         {down.length > 0 &&
           `Start or reconnect ${formatList(down, down.length > needed - reachable ? 'or' : 'and')} to restore quorum.`}{' '}
         If the failed hosts cannot be restarted,{' '}

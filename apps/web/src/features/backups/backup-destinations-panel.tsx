@@ -1,10 +1,12 @@
 // Shows where cluster backups are stored: the object store, and the directory of each host.
 
+import { isUp } from '@quorate/core/cluster/member';
 import type { BackupStatus } from '@quorate/core/cluster-backups/snapshots/reports';
 import { describeObjectLock } from '@quorate/core/descriptions/object-lock';
 import { useQuery } from '@tanstack/react-query';
 import { ReadFailure } from '../../components/failure-notice';
 import { Help } from '../../components/help';
+import { usePageContext } from '../../components/page-context';
 import { RelativeTime } from '../../components/time-text';
 import { useTRPC } from '../../lib/api-context';
 import { capitalizeSentence, formatBytes, formatSpan } from '../../lib/format';
@@ -33,15 +35,16 @@ const renderFollowUp = (status: Host['ping']) => {
   return status.lastFailure ? <StatusLabel tone="warning">Failed</StatusLabel> : renderTime(status.lastSuccessAt);
 };
 
-const renderState = ({ enabled, lastFailure, intervalMs }: Host) => {
+const renderState = ({ enabled, lastFailure, intervalMs }: Host, isDown: boolean) => {
+  if (isDown) return <StatusLabel tone="critical">Host is down</StatusLabel>;
   if (!enabled) return <StatusLabel tone="neutral">Stores only copies</StatusLabel>;
   if (lastFailure) return <StatusLabel tone="critical">Last backup failed</StatusLabel>;
   return <StatusLabel tone="ok">Every {formatSpan(intervalMs)}</StatusLabel>;
 };
 
-const listColumns = (hosts: readonly Host[]): (Column<Host> | false)[] => [
+const listColumns = (hosts: readonly Host[], isDown: (host: Host) => boolean): (Column<Host> | false)[] => [
   { header: 'Host', truncate: 'narrow', cell: ({ replica }) => replica },
-  { header: 'Schedule', cell: renderState },
+  { header: 'Schedule', cell: (host) => renderState(host, isDown(host)) },
   { header: 'Directory', truncate: 'narrow', cell: ({ dir }) => dir },
   { header: 'Free', align: 'right', cell: ({ freeBytes }) => freeBytes !== null && formatBytes(freeBytes) },
   { header: 'Retention', truncate: 'narrow', cell: ({ retention }) => describeRetention(retention) },
@@ -59,6 +62,8 @@ const listFailures = ({ replica, lastFailure, offSite, ping }: Host): string[] =
 export const ClusterBackupDestinations = () => {
   const [params, updateParams] = useQueryParams();
   const query = useQuery(backupStatusQuery(useTRPC()));
+  const { members } = usePageContext().status;
+  const isDown = ({ replica }: Host) => members.some((member) => member.name === replica && !isUp(member));
   const status = query.data?.status;
   const failure = <ReadFailure error={query.error} subject="The backup status" hasStaleData={status !== undefined} />;
   if (!status) return query.error ? failure : <Skeleton className="h-40" />;
@@ -72,8 +77,8 @@ export const ClusterBackupDestinations = () => {
           label="Cluster backups by host"
           rows={hosts}
           getRowId={({ replica }) => replica}
-          columns={listColumns(hosts)}
-          actions={({ replica }) => <TakeSnapshotButton replica={replica} size="small" />}
+          columns={listColumns(hosts, isDown)}
+          actions={(host) => !isDown(host) && <TakeSnapshotButton replica={host.replica} size="small" />}
         />
         {hosts.flatMap(listFailures).map((text) => (
           <p key={text} className="border-t border-line px-4 py-2">

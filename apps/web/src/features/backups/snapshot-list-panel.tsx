@@ -185,7 +185,7 @@ const SnapshotRow = ({ snapshot, onOpen }: SnapshotRowProps) => {
   const { name, state, origin, isOfThisCluster, isFromEarlierGeneration } = snapshot;
   const { tone, label } = stateStyles[state];
   const canBrowse = roleAllows(usePageContext().currentUser.role, 'operator');
-  const foreignText = isFromEarlierGeneration ? 'created before a restore' : 'from another cluster';
+  const foreignText = isFromEarlierGeneration ? 'older than the last restore or recovery' : 'from another cluster';
   const locations = listRemainingCopies(snapshot).map(({ replica }) => replica);
   const details = [
     tone !== 'ok' && describeSnapshotState(snapshot),

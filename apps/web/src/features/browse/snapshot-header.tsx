@@ -63,7 +63,7 @@ const SnapshotSummary = ({ info }: { readonly info: Snapshot }) => (
     {formatBytes(info.sizeBytes)}
     {info.revision !== null && `, revision ${formatCount(info.revision)}`}, on{' '}
     {formatList(info.copies.map(({ replica }) => replica))}
-    {!info.isOfThisCluster && ', from another cluster or created before a restore'}
+    {!info.isOfThisCluster && ', from another cluster, or older than the last restore or recovery'}
   </span>
 );
 

@@ -1,4 +1,3 @@
-import { REVOKE_EXPORT_NOTICE } from '@quorate/core/text/pool-access';
 import { useQuery } from '@tanstack/react-query';
 import { Trash2 } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
@@ -18,7 +17,7 @@ import type { Host } from './join-hosts';
 type RemoveHostDialogProps = { readonly host: Host; readonly extraButtons: ReactNode; readonly onClose: () => void };
 
 /** Shows the plan of a removal. The user types the host's name only if VMs, backups or images are abandoned. */
-export const RemoveHostDialog = ({ host: { name, node }, extraButtons, onClose }: RemoveHostDialogProps) => {
+export const RemoveHostDialog = ({ host: { name }, extraButtons, onClose }: RemoveHostDialogProps) => {
   const { data: plan, error } = useQuery(useTRPC().hosts.planRemoval.queryOptions({ name }, { ...LIVE, gcTime: 0 }));
   const [force, setForce] = useState(false);
   const isPossible = plan?.blockers.length === 0;
@@ -51,15 +50,7 @@ export const RemoveHostDialog = ({ host: { name, node }, extraButtons, onClose }
       {plan?.blockers.map((text) => (
         <Notice key={text} tone="warning" title={text} />
       ))}
-      {isPossible && (
-        <Consequences
-          lines={[
-            ...plan.consequences,
-            'No files are deleted. To return, the host needs a new invitation.',
-            ...(node === null ? [] : [REVOKE_EXPORT_NOTICE]),
-          ]}
-        />
-      )}
+      {isPossible && <Consequences lines={plan.consequences} />}
       {losesData && (
         <Notice tone="critical" title={plan.losses.join(' ')}>
           <p>The VMs leave the cluster, HA VMs are powered off, and the backups become inaccessible.</p>

@@ -9,6 +9,7 @@ import {
 import { getLineageFolder } from '@quorate/core/cluster-backups/snapshots/off-site-location';
 import type { S3Config } from '@quorate/core/config/off-site-schema';
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
+import { getErrorDefinition } from '@quorate/core/errors/codes';
 import { withTimeout } from '@quorate/kit/abort';
 import { randomHex } from '@quorate/kit/ids';
 import { isolateBackupDir } from './backup-disk';
@@ -22,6 +23,9 @@ type TestContext = Pick<SnapshotContext, 'backupPolicy' | 'ca' | 'clusterKey' | 
 /** Clients wait a minute for the response. */
 const TEST_TIMEOUT_MS = 20_000;
 const CALL_TIMEOUT_MS = 30_000;
+/** The default remedy is about a backup that failed, and promises a retry. */
+const DIRECTORY_HINT =
+  'Choose a directory that is mounted and that quorated can write to. Its systemd unit allows /var/backups, /srv and /mnt.';
 
 /** Tests a destination on this replica. Throws only the reason of the signal. */
 export const testDestination = async (
@@ -38,8 +42,10 @@ export const testDestination = async (
   } catch (thrown) {
     signal.throwIfAborted();
     const { message, hint } = toAppError(thrown);
+    if (isAppError(thrown, 'BACKUP_DIR_UNUSABLE'))
+      return { problem: { message, hint: hint === getErrorDefinition(thrown.code).remedy ? DIRECTORY_HINT : hint } };
     const timeout = { message: 'the destination did not respond', hint: 'Check that the host can reach it.' };
-    return { problem: deadline.aborted && !isAppError(thrown, 'BACKUP_DIR_UNUSABLE') ? timeout : { message, hint } };
+    return { problem: deadline.aborted ? timeout : { message, hint } };
   }
 };
 

@@ -16,7 +16,7 @@ import { parseRecord, type RecordVersions } from './data-sets';
 
 const ObjectSchema = z.looseObject({});
 /** The fields that say who wrote a record and when, and nothing about its effect. */
-const BOOKKEEPING = /^(v|id|edit|metadata\.generation|(created|updated|set)(At|AtMs|By)|activeSinceMs)$/;
+const BOOKKEEPING = /^(v|id|edit|metadata\.(generation|specDigest)|(created|updated|set)(At|AtMs|By)|activeSinceMs)$/;
 /** The parts of a path that only group the fields of a stored record. */
 const CONTAINER = /^(spec|metadata|values|secrets|overrides)\./;
 /** The maps whose keys users choose. Such a key is shown as it was typed. */

@@ -3,6 +3,7 @@ import type { HostRemovalPlan, RemoveHostInput, RemoveHostOutput } from '@quorat
 import { isUp } from '@quorate/core/cluster/member';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { RECOVERY_USER } from '@quorate/core/storage/keys';
+import { REVOKE_EXPORT_NOTICE } from '@quorate/core/text/pool-access';
 import { requireConsent } from '../../../platform/consent/consent';
 import type { AuditedMutationContext } from '../../../platform/store/txn';
 import { describeLastFileCopies } from '../../cluster/duties/hosted-vms';
@@ -37,9 +38,15 @@ const isRunningReplica = ({ member, node }: ClusterHost): boolean =>
 const describeKeptAccess = async (deps: RemovalDeps, { name, member }: ClusterHost, signal: AbortSignal) => {
   const pools = await deps.nodes.listSharedPools(name, signal);
   const external = pools.filter(({ ceph }) => ceph?.user !== RECOVERY_USER).map(({ place }) => place.name);
+  // The preview of a voter's removal names the keys itself.
   const keys = "The host's disk keeps the cluster's keys. Erase it, or rotate the CA and the cluster key.";
+  const files = 'No files are deleted. To return, the host needs a new invitation.';
   const storage = `The host may keep its access to these storage pools until you revoke it on their servers: ${external.join(', ')}.`;
-  return [...(member === null ? [] : [keys]), ...(external.length === 0 ? [] : [storage])];
+  return [
+    ...(member === null ? [files] : []),
+    ...(member?.role === 'learner' ? [keys] : []),
+    ...(external.length === 0 ? [] : [storage]),
+  ];
 };
 
 const planRemoval = async (deps: RemovalDeps, host: ClusterHost, signal: AbortSignal): Promise<HostRemovalPlan> => {
@@ -47,6 +54,8 @@ const planRemoval = async (deps: RemovalDeps, host: ClusterHost, signal: AbortSi
   const quorum = member && deps.membership.previewRemoval(member.id);
   // etcd rejects a removal that would cost the quorum, but only after the host's node has been deleted.
   const isRefused = quorum !== null && (quorum.verdict === 'refused' || !quorum.after.hasQuorum);
+  // This plan names the host's pools instead of the general notice.
+  const ofMember = quorum?.consequences.filter((line) => line !== REVOKE_EXPORT_NOTICE) ?? [];
   const storageBlockers = await deps.storageGuards.requireNoStorage(name, signal, { isForced: true }).then(
     () => [],
     (error: unknown) => {
@@ -63,7 +72,7 @@ const planRemoval = async (deps: RemovalDeps, host: ClusterHost, signal: AbortSi
   return {
     name,
     blockers: [...(isRefused ? quorum.consequences : []), ...storageBlockers, ...(mustBeEmpty ? contents : [])],
-    consequences: isRefused ? [] : [...(quorum?.consequences ?? []), ...(await describeKeptAccess(deps, host, signal))],
+    consequences: isRefused ? [] : [...ofMember, ...(await describeKeptAccess(deps, host, signal))],
     needsForce: quorum?.verdict === 'unsafe',
     losses: mustBeEmpty ? [] : contents,
   };
