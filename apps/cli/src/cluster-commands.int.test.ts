@@ -247,7 +247,7 @@ describe('operations', () => {
 
   it('removes a dead control plane host, but not one that the quorum requires', async () => {
     expect((await quorate('host remove host-2 --yes')).err).toMatch(/NOT_SAFE.*add --force/s);
-    expect(await outputOf('host remove host-2 --dry-run')).toContain("keeps the cluster's keys");
+    expect(await outputOf('host remove host-2 --dry-run')).toContain('it stores the CA key and the cluster key');
     await getCluster().hosts.cutPower('host-2');
     await expect
       .poll(() => outputOf('cluster status'), { timeout: 20_000, interval: 500 })

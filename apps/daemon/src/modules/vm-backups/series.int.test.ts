@@ -389,7 +389,7 @@ describe('the backup that a site restore chooses', () => {
     const old = await backUp(original, 1);
     const moved = await relocate(original, 'api', 'shop');
     await restoreCluster();
-    const warning = expect.stringContaining(`"quorate restore ${old.id} --name NAME --project default"`);
+    const warning = expect.stringContaining(`its backup ${old.id}, which belongs to project default`);
     expect(await readVms()).toMatchObject([{ name: 'api.shop', state: 'missing', backup: null, warning }]);
     const { id } = await backUp(moved, 2);
     const [vm] = await readVms();
