@@ -93,6 +93,7 @@ const formatStatus = ({ verdict, cluster, vms, safety, load }: Status, terminal:
     ['VMs', formatSummary(vms)],
     ['Protection', 'unavailable' in safety ? formatSummary(safety) : null],
     ...gaps,
+    ['Redundancy', report?.tolerance?.summary ?? null],
     ['Control plane', `${quorum.reachable} of ${quorum.voters} hosts reachable, ${quorum.needed} required`],
     [
       'Advice',

@@ -66,14 +66,15 @@ export const summarizeGaps = ({ vms, hosts, backupGaps }: SafetyReport): (readon
       : listed.join(', ') + (total > listed.length ? ` and ${total - listed.length} more` : '');
   };
   const stranded = hosts.flatMap(({ staysDown }) => staysDown.filter(({ reason }) => reason !== 'not-needed'));
+  const names = summarize(
+    stranded.map(({ name }) => name),
+    vms.withoutFailover,
+  );
+  // After a failover, nothing is wrong with the VM. The cluster has no host to spare.
+  const lacksRedundancy = stranded.some(({ reason }) => reason === 'no-quorum' || reason === 'no-storage');
+  const failure = hosts.some(({ isDown }) => isDown) ? 'another host fails' : 'a host fails';
   return [
-    [
-      'No failover',
-      summarize(
-        stranded.map(({ name }) => name),
-        vms.withoutFailover,
-      ),
-    ],
+    lacksRedundancy ? ['At risk', `${names} can go down if ${failure}`] : ['No failover', names],
     [
       'No backup',
       summarize(

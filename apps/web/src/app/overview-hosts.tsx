@@ -1,4 +1,4 @@
-import type { HostFailure } from '@quorate/core/api/safety';
+import type { HostFailure, SafetyReport } from '@quorate/core/api/safety';
 import type { Member } from '@quorate/core/cluster/member';
 import { listFailureEffects, toHostUsage } from '@quorate/core/safety/describe-safety';
 import { Plus } from 'lucide-react';
@@ -10,7 +10,7 @@ import { PageLink } from '../components/page-link';
 import { BrowseLatestLink } from '../features/backups/browse-latest-link';
 import { describeState, type Host, isHostDown } from '../features/hosts/join-hosts';
 import { useHosts } from '../features/hosts/use-hosts';
-import { describePartitionedTolerance, evaluateTolerance } from '../features/overview/severity';
+import { describeTolerance } from '../features/overview/severity';
 import { useSafety } from '../lib/compute-queries';
 import { capitalize } from '../lib/format';
 import { navigate } from '../lib/navigate';
@@ -71,7 +71,7 @@ export const HostsTable = () => {
     </>
   );
   return (
-    <Panel title="Hosts" note={<Tolerance />} actions={actions} flush>
+    <Panel title="Hosts" note={<Tolerance report={report} />} actions={actions} flush>
       <DataTable<Row>
         label="Hosts"
         isWide
@@ -110,16 +110,13 @@ export const HostsTable = () => {
   );
 };
 
-/** States how many failures the control plane tolerates, given the links that are down. */
-const Tolerance = () => {
+/** States how many more hosts can fail, from the same report as the column of effects. */
+const Tolerance = ({ report }: { readonly report: SafetyReport | null }) => {
   const { status, isStale } = usePageContext();
-  const partitioned = status.quorum.hasQuorum ? describePartitionedTolerance(status) : null;
-  const tone = partitioned === null ? evaluateTolerance(status.quorum).tone : 'warning';
+  const { tone, label } = describeTolerance(status.quorum, report?.tolerance);
   return (
     <section aria-label="Failure tolerance">
-      <h3 className={`font-medium ${TONE_STYLES[isStale ? 'neutral' : tone].text}`}>
-        {capitalize(partitioned ?? status.quorum.summary)}
-      </h3>
+      <h3 className={`font-medium ${TONE_STYLES[isStale ? 'neutral' : tone].text}`}>{capitalize(label)}</h3>
     </section>
   );
 };

@@ -44,6 +44,7 @@ const HostFailureSchema = z.object({
   isDown: z.boolean().describe('True if the host is not responding now.'),
   isNode: z.boolean(),
   quorum: z.enum(['kept', 'lost', 'not-a-voter']).describe('What happens to the quorum without this host.'),
+  stopsStorage: z.boolean().optional().describe('True if replicated storage does not work without this host now.'),
   restartCount: z.number().int(),
   restarts: z
     .array(z.object({ name: z.string(), on: z.string().nullable() }))
@@ -65,7 +66,15 @@ const SetupSchema = z.object({
 });
 export type SafetySetup = z.infer<typeof SetupSchema>;
 
+const ToleranceSchema = z.object({
+  failures: z.number().int().describe('How many more hosts can fail while the quorum and replicated storage work.'),
+  isReduced: z.boolean().describe('True if the cluster tolerates more failures when everything works.'),
+  summary: z.string().describe('A clause such as "survives 1 more failure".'),
+});
+export type FailureTolerance = z.infer<typeof ToleranceSchema>;
+
 export const SafetyReportSchema = z.object({
+  tolerance: ToleranceSchema.optional().describe('It follows from the same facts as `hosts`. Absent for members.'),
   vms: z.object({
     total: z.number().int(),
     running: z.number().int().describe('The VMs that should be running.'),

@@ -55,6 +55,26 @@ const toStatus = (members = THREE_VOTERS, ...severities: HealthCheck['severity']
   incidents: [],
 });
 
+describe('the failure tolerance', () => {
+  const FIVE_VOTERS = [...THREE_VOTERS, voter('d'), voter('e')];
+  const ONE_DOWN = [voter('a'), voter('b'), voter('c', { phase: 'unreachable' })];
+  it.each([
+    ['healthy storage', THREE_VOTERS, [], 'survives 1 more failure', false],
+    ['degraded storage', THREE_VOTERS, ['a', 'b'], 'replicated storage does not survive another failure', true],
+    ['a voter that is down', ONE_DOWN, ['a', 'b'], 'does not survive another failure', true],
+    ['five voters', FIVE_VOTERS, undefined, 'survives 2 more failures', false],
+    ['five voters and three copies', FIVE_VOTERS, [], 'survives 1 more failure', false],
+  ])('agrees with the effects of each failure for %s', (_, members, storageCriticalHosts, summary, isReduced) => {
+    const nodes = members.map(({ name }) => ({ name, isAlive: true }));
+    const { tolerance, hosts } = assessSafety(
+      { status: { members, links: [] }, nodes, hasSharedPool: true, vms: [], coverage: [], storageCriticalHosts },
+      { includesProject: () => true, isRestricted: false },
+    );
+    expect(tolerance).toMatchObject({ summary, isReduced });
+    expect(hosts.some(({ quorum, stopsStorage }) => quorum === 'lost' || stopsStorage)).toBe(tolerance?.failures === 0);
+  });
+});
+
 describe('assessSafety', () => {
   it('reports that the VMs of all hosts stay down if a host takes their storage with it', () => {
     const report = assess([vm('here', { criticalHosts: ['a'] }), vm('remote', { node: 'b', criticalHosts: ['a'] })]);

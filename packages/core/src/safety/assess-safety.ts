@@ -1,9 +1,9 @@
 /** Builds the safety report from the members, the scheduler's predictions and the backup coverage. */
 import type { ClusterStatus } from '../api/cluster';
-import type { HostFailure, OutageReason, SafetyReport, SafetySetup, StrandedVm } from '../api/safety';
+import type { FailureTolerance, HostFailure, OutageReason, SafetyReport, SafetySetup, StrandedVm } from '../api/safety';
 import type { VmCoverage } from '../api/vm-backup-policies';
 import { findCutLinks, reportPartitionedQuorum } from '../cluster/partitions';
-import { toQuorumMember } from '../cluster/quorum';
+import { describeQuorum, toQuorumMember } from '../cluster/quorum';
 
 /** A VM, and what the scheduler predicts if only its node fails and the cluster keeps its quorum. */
 export type PredictedVm = {
@@ -35,6 +35,8 @@ export type FailoverFacts = {
   readonly nodes: readonly { readonly name: string; readonly isAlive: boolean }[];
   readonly vms: readonly PredictedVm[];
   readonly hasSharedPool: boolean;
+  /** The hosts without which replicated storage does not work now. Absent without replicated storage. */
+  readonly storageCriticalHosts?: readonly string[] | undefined;
 };
 
 export type SafetyFacts = FailoverFacts & {
@@ -50,8 +52,10 @@ export type SafetyScope = {
   readonly host?: string | undefined;
 };
 
-type Host = Pick<HostFailure, 'name' | 'isDown' | 'isNode' | 'quorum'>;
+type Host = Pick<HostFailure, 'name' | 'isDown' | 'isNode' | 'quorum' | 'stopsStorage'>;
 
+/** Replicated storage has three copies, and needs two. */
+const STORAGE_TOLERANCE = 1;
 const MAX_DETAILED_HOSTS = 20;
 const MAX_VMS_PER_LIST = { allHosts: 5, oneHost: 100 };
 const MAX_BACKUP_GAPS = 20;
@@ -75,6 +79,7 @@ export const assessSafety = (facts: SafetyFacts, scope: SafetyScope): SafetyRepo
   const coverage = facts.coverage.filter(({ name }) => names.has(name));
   const outages = vms.flatMap(({ name, node, outage }) => (outage === null ? [] : [{ name, node, reason: outage }]));
   return {
+    ...(scope.isRestricted ? {} : { tolerance: assessTolerance(facts) }),
     vms: {
       total: vms.length,
       running: running.length,
@@ -93,8 +98,21 @@ export const assessSafety = (facts: SafetyFacts, scope: SafetyScope): SafetyRepo
   };
 };
 
+const assessTolerance = ({ status, storageCriticalHosts }: SafetyFacts): FailureTolerance => {
+  const members = status.members.map(toQuorumMember);
+  const quorum = reportPartitionedQuorum({ members, down: [], cut: findCutLinks(members, status.links) });
+  const limit = storageCriticalHosts === undefined ? Number.POSITIVE_INFINITY : STORAGE_TOLERANCE;
+  const isStorageAtRisk = Boolean(storageCriticalHosts?.length);
+  const failures = Math.min(quorum.toleranceNow, isStorageAtRisk ? 0 : limit);
+  const isReduced =
+    failures < Math.min(quorum.toleranceNominal, limit) || (failures === 0 && quorum.reachable < quorum.voters);
+  if (failures === quorum.toleranceNow) return { failures, isReduced, summary: quorum.summary };
+  const summary = describeQuorum({ ...quorum, toleranceNow: failures });
+  return { failures, isReduced, summary: isStorageAtRisk ? `replicated storage ${summary}` : summary };
+};
+
 /** Joins replicas and nodes by name. Members and links that are already down count in each prediction. */
-const listHosts = ({ status, nodes }: SafetyFacts): Host[] => {
+const listHosts = ({ status, nodes, storageCriticalHosts }: SafetyFacts): Host[] => {
   const members = status.members.map(toQuorumMember);
   const cut = findCutLinks(members, status.links);
   const hosts = new Map<string, Host>();
@@ -107,7 +125,8 @@ const listHosts = ({ status, nodes }: SafetyFacts): Host[] => {
   for (const { name, isAlive } of nodes) {
     const replica = hosts.get(name);
     const isDown = !isAlive || replica?.isDown === true;
-    hosts.set(name, { name, isDown, isNode: true, quorum: replica?.quorum ?? 'not-a-voter' });
+    const storage = storageCriticalHosts && { stopsStorage: storageCriticalHosts.includes(name) };
+    hosts.set(name, { name, isDown, isNode: true, quorum: replica?.quorum ?? 'not-a-voter', ...storage });
   }
   return [...hosts.values()];
 };

@@ -98,7 +98,8 @@ export const toSafetyVerdict = (
   const unprotected = report?.vms.unprotected ?? 0;
   if (unprotected > 0)
     return { level: 'advice', headline: count(unprotected, 'VM is not protected', 'VMs are not protected'), details };
-  if (quorum.toleranceNow === 0) return { level: 'advice', headline: 'One host failure can stop the cluster', details };
+  if ((report?.tolerance?.failures ?? quorum.toleranceNow) === 0)
+    return { level: 'advice', headline: 'One host failure can stop the cluster', details };
   if (report === null) return { level: 'unknown', headline: 'VM protection is unknown', details: [] };
   if (report.vms.total === 0) return { level: 'empty', headline: 'No VMs yet', details: ['No problems were found.'] };
   const protection = 'Every VM has the high availability and the recent verified backup that it needs.';
@@ -142,6 +143,7 @@ export const listFailureEffects = (host: HostFailure): FailureEffect[] => {
   };
   if (!isDown && quorum === 'lost') effects.push({ level: 'neutral', text: 'Quorum would be lost' });
   if (!isDown && quorum === 'kept') effects.push({ level: 'ok', text: 'Quorum is kept' });
+  if (!isDown && host.stopsStorage) effects.push({ level: 'neutral', text: 'Replicated storage would stop' });
   add('neutral', downCount, ['VM stays down', 'VMs stay down']);
   add('neutral', fencedCount, ['HA VM on another host stops', 'HA VMs on other hosts stop']);
   // The VMs that are still on a host that is down have not been restarted yet.

@@ -1,6 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { exampleCephState, exampleOsd } from './example-state';
-import { describePendingRecovery, findRestartRisk, findStopBlockers, predictOutage, predictPartition } from './stop';
+import {
+  describePendingRecovery,
+  findRestartRisk,
+  findStopBlockers,
+  listCriticalHosts,
+  predictOutage,
+  predictPartition,
+} from './stop';
 
 const DEGRADED = { clean: 0, degraded: 32 };
 const healthy = exampleCephState();
@@ -101,5 +108,17 @@ describe('predictPartition', () => {
     expect(predictOutage(state, ['n3'])).toContain('the link between n1 and n2');
     expect(findStopBlockers(state, 'n3')).toEqual([expect.stringContaining('needs n3')]);
     expect([predictOutage(state, ['n1']), findStopBlockers(state, 'n1')]).toEqual([null, []]);
+  });
+});
+
+describe('listCriticalHosts', () => {
+  it.each([
+    ['healthy storage', {}, undefined, []],
+    ['a host that is down', { down: ['n3'] }, undefined, ['n1', 'n2']],
+    ['guests that a flapping link stalls', {}, { faultyHosts: ['n1'] }, ['n2', 'n3']],
+    ['a stalled guest on a host without disks', {}, { faultyHosts: ['n4'] }, []],
+    ['guests that stall for an unknown reason', {}, { faultyHosts: [] }, ['n1', 'n2', 'n3']],
+  ])('evaluates %s', (_, state, stall, expected) => {
+    expect(listCriticalHosts(exampleCephState(state), ['n1', 'n2', 'n3', 'n4'], stall)).toEqual(expected);
   });
 });

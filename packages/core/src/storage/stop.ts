@@ -91,6 +91,23 @@ export const predictOutage = (state: CephState | null, failedHosts: readonly str
 };
 
 /**
+ * Returns those of `hosts` without which the pool's VMs would hang now.
+ *
+ * @param stall - Present while guests are stalled, which Ceph may not notice. The hosts with a faulty link then count as
+ *   failed. If there are none, the cause is unknown, and every host with a disk counts as needed.
+ */
+export const listCriticalHosts = (
+  state: CephState | null,
+  hosts: readonly string[],
+  stall?: { readonly faultyHosts: readonly string[] },
+): string[] =>
+  hosts.filter(
+    (name) =>
+      predictOutage(state, [name, ...(stall?.faultyHosts ?? [])]) !== null ||
+      (stall?.faultyHosts.length === 0 && state?.osds.some(({ host, isUp }) => host === name && isUp)),
+  );
+
+/**
  * Returns a clause that says why a daemon of a host, such as `osd.2`, must not restart now, or null if it may. A manager
  * and a daemon that is down can always restart.
  */

@@ -1,48 +1,18 @@
-import { describe, expect, it } from 'vitest';
-import { createTestCluster, createTestMember } from '../../lib/testing/cluster';
-import { describePartitionedTolerance, evaluateTolerance } from './severity';
+import type { QuorumReport } from '@quorate/core/cluster/reports';
+import { expect, it } from 'vitest';
+import { describeTolerance } from './severity';
 
-const evaluate = (voters: number, down: number) =>
-  evaluateTolerance(
-    createTestCluster(
-      Array.from({ length: voters }, (_, index) =>
-        createTestMember(`r${index}`, { phase: index < down ? 'unreachable' : 'ready' }),
-      ),
-    ).quorum,
-  );
+const quorum = (toleranceNow: number, hasQuorum = true) =>
+  ({ hasQuorum, toleranceNow, summary: 'of the quorum' }) as QuorumReport;
+const tolerance = (failures: number, isReduced: boolean) => ({ failures, isReduced, summary: 'of the server' });
 
-describe('evaluateTolerance', () => {
-  it.each([
-    [1, 0, 'neutral', 'No redundancy'],
-    [2, 0, 'neutral', 'At risk'],
-    [3, 0, 'ok', 'Healthy'],
-    [3, 1, 'warning', 'At risk'],
-    [3, 2, 'critical', 'No quorum'],
-    [5, 1, 'warning', 'Degraded'],
-    [5, 2, 'warning', 'At risk'],
-    [5, 3, 'critical', 'No quorum'],
-  ])('rates %i voters with %i down as %s: %s', (voters, down, tone, label) =>
-    expect(evaluate(voters, down)).toEqual({ tone, label }),
-  );
-});
-
-describe('describePartitionedTolerance', () => {
-  const members = ['a', 'b', 'c'].map((id) => createTestMember(id, { id, isLeader: id === 'a' }));
-  const cut = (toId: string) => ({ fromId: 'a', toId, state: 'cut' as const, rttMs: null });
-  it('reports the reduced tolerance when a link is down although all voters are up', () => {
-    expect(describePartitionedTolerance(createTestCluster(members, { links: [cut('b')] }))).toBe(
-      'does not survive another failure',
-    );
-  });
-  it('returns null when no link is down or the tolerance is unaffected', () => {
-    expect(describePartitionedTolerance(createTestCluster(members))).toBeNull();
-    const five = ['a', 'b', 'c', 'd', 'e'].map((id) =>
-      createTestMember(id, { id, role: id === 'e' ? 'learner' : 'voter', phase: id === 'e' ? 'catching-up' : 'ready' }),
-    );
-    expect(
-      describePartitionedTolerance(
-        createTestCluster(five, { links: [cut('e')], quorum: createTestCluster(five.slice(0, 4)).quorum }),
-      ),
-    ).toBeNull();
-  });
+it.each([
+  ['a healthy cluster', quorum(1), tolerance(1, false), 'ok', 'of the server'],
+  ['degraded storage', quorum(1), tolerance(0, true), 'warning', 'of the server'],
+  ['a single host', quorum(0), tolerance(0, false), 'neutral', 'of the server'],
+  ['a missing report', quorum(1), undefined, 'neutral', 'failure tolerance unknown'],
+  ['a missing report while a voter is down', quorum(0), undefined, 'neutral', 'of the quorum'],
+  ['a lost quorum', quorum(0, false), undefined, 'critical', 'of the quorum'],
+])('describes the tolerance of %s', (_, quorumReport, answer, tone, label) => {
+  expect(describeTolerance(quorumReport, answer)).toEqual({ tone, label });
 });

@@ -1,11 +1,12 @@
 /** Predicts the failure of each node separately, for the safety report. */
 
 import { setImmediate } from 'node:timers/promises';
+import { findNetworkFaults, type ProbingNode } from '@quorate/core/nodes/network-faults';
 import { createFailoverEstimator } from '@quorate/core/placement/failover-capacity';
 import { simulateNodeFailure } from '@quorate/core/placement/node-failure';
 import type { FailoverFacts, PredictedVm } from '@quorate/core/safety/assess-safety';
 import { findOutage } from '@quorate/core/safety/outage';
-import { predictOutage } from '@quorate/core/storage/stop';
+import { listCriticalHosts, type ReplicatedPool } from '@quorate/core/storage/stop';
 import { sortInTurns } from '@quorate/core/vms/start-order';
 import { getAllDisks } from '@quorate/core/vms/vm-disks';
 import { createHaSuspensionStore, isFailoverSuspended } from '../../resources/definitions/ha-suspension';
@@ -89,12 +90,13 @@ export const predictFailovers = async (
   };
   const outages = new Map(records.map((record) => [record.spec.name, getOutage(record)]));
   const replicated = await deps.readReplicatedPool(signal);
-  const criticalHosts = state.nodes.flatMap(({ name }) =>
-    replicated !== null && predictOutage(replicated.state, [name]) !== null ? [name] : [],
-  );
+  const isStalled = ({ spec }: VmRecord): boolean =>
+    outages.get(spec.name) === 'stalled' && spec.disks.some(({ volume }) => volume.pool.name === replicated?.name);
+  const criticalHosts = replicated ? findCriticalHosts(replicated, state.nodes, records.some(isStalled)) : undefined;
   return {
     nodes: state.nodes,
     hasSharedPool: sharedPools.size > 0,
+    storageCriticalHosts: criticalHosts,
     vms: records.map(({ spec, node, desired }) => ({
       name: spec.name,
       project: spec.project,
@@ -109,4 +111,12 @@ export const predictFailovers = async (
       failover: getFailover(spec.name),
     })),
   };
+};
+
+const findCriticalHosts = ({ state }: ReplicatedPool, nodes: readonly ProbingNode[], isStalled: boolean): string[] => {
+  const faultyHosts = findNetworkFaults(nodes).flatMap(({ hosts, networks }) =>
+    hosts.length === 1 && networks.includes('storage') ? hosts : [],
+  );
+  const names = nodes.map(({ name }) => name);
+  return listCriticalHosts(state, names, isStalled ? { faultyHosts } : undefined);
 };
