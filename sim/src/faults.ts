@@ -2,6 +2,7 @@
 import type { Server } from './cluster/server';
 import type { Host, Process } from './kernel/host';
 import { addNetworkFault, type Network, type NetworkFault } from './kernel/network';
+import { cancel, schedule, type Task, world } from './kernel/world';
 import { cephClusters } from './models/ceph/cluster';
 import { note, record } from './timeline';
 
@@ -154,4 +155,29 @@ export const slowDataDisk = (host: Host, latencyMs: number): Repair => {
   };
   setLatency(latencyMs);
   return inject(host, `the data disk takes ${latencyMs} ms for a write`, () => setLatency(0));
+};
+
+/** A list of times is used in turn, for an irregular rhythm. */
+type Rhythm = Readonly<Record<'downMs' | 'upMs', number | readonly number[]>>;
+
+/** Cuts a link and connects it again, over and over. If `b` is null, all links of `a` are affected. */
+export const flapLink = (a: Host, b: Host | null, { downMs, upMs, ...options }: LinkOptions & Rhythm): Repair => {
+  let connect: Repair | undefined;
+  let next: Task | undefined;
+  const pick = (times: Rhythm['upMs'], cycle: number): number =>
+    typeof times === 'number' ? times : (times[cycle % times.length] as number);
+  const cut = (cycle: number): void => {
+    connect = breakLink(a, b, { ...options, isCut: true, share: 'all' });
+    const recover = (): void => {
+      connect?.();
+      connect = undefined;
+      next = schedule(pick(upMs, cycle), () => cut(cycle + 1), world.root);
+    };
+    next = schedule(pick(downMs, cycle), recover, world.root);
+  };
+  cut(0);
+  return () => {
+    cancel(next);
+    connect?.();
+  };
 };

@@ -1,6 +1,6 @@
 /**
- * Finds out how long a guest has been waiting for its disks. QEMU reports no age of a request, and its statistics cover
- * only completed requests. Open requests are visible in a virtio queue, or in the registers of a SATA controller.
+ * Measures the share of time that a guest waits for its disks. QEMU reports no age of a request, and its statistics
+ * cover only completed requests. Open requests are visible in a virtio queue, or in the registers of a SATA controller.
  */
 import { isAppError } from '@quorate/core/errors/app-error';
 import * as z from 'zod';
@@ -16,22 +16,43 @@ export type DiskActivity = {
   readonly totalMs: number;
 };
 
+type Observation = DiskActivity & { readonly atMs: number };
+type Limits = { readonly bytesPerSecond?: number | undefined; readonly iops?: number | undefined };
+/** A time in which a request was open and the disk made almost no progress. */
+type Wait = { readonly fromMs: number; readonly toMs: number };
+
 /** The latest observation of a disk. The times are monotonic milliseconds. */
-export type DiskWait = DiskActivity & {
-  readonly atMs: number;
-  /** The start of the current wait. Null if no request is open. */
-  readonly sinceMs: number | null;
-  /** Until then, the disk's bandwidth limit can hold back requests. */
+export type DiskWait = Observation & {
+  /** The observation that first saw the open request, or null if no request is open. */
+  readonly openSinceMs: number | null;
+  /** No request that is open now, or that comes later, has begun to wait before this time. */
+  readonly earliestMs: number;
+  /** True if the disk has completed more than one request a second since the previous observation. */
+  readonly isActive: boolean;
+  /** Until then, the disk's limits can hold back requests. */
   readonly throttledUntilMs: number;
+  /** The waits that have ended in the last minute or continue, oldest first. */
+  readonly waits: readonly Wait[];
+  /** The start of the waits that make the guest stalled, or null if it is not stalled. */
+  readonly stalledSinceMs: number | null;
 };
 
-/** A guest is stalled when its disk requests have waited this long. */
-export const STALLED_AFTER_MS = 10_000;
+/** A guest that waits for this share of `SHARE_WINDOW_MS` is stalled. */
+const STALLED_SHARE = 0.2;
+/** If a guest waits for a fifth of a minute, it does so in one half too, which leaves time for the remedy. */
+const SHARE_WINDOW_MS = 30_000;
+const HISTORY_MS = 60_000;
+/** The waits must have begun this long ago, because Ceph needs up to eight seconds to get over the loss of a host. */
+const GRACE_MS = 10_000;
+/** A working hard disk under heavy load completes a request within a few hundred milliseconds. */
+const MIN_WAIT_MS = 1_000;
 /**
  * If completed requests account for less than this share of the time, an open request is probably still the same one.
- * The chance that ten observations in a row each hit another request is below 0.1^10.
+ * The chance that three observations in a row each hit another request is below 0.1^3.
  */
 const BUSY_SHARE = 0.1;
+/** Not round numbers, so that the polls do not keep hitting the writes of a guest that writes once a second. */
+const POLL_MS = { waiting: 618, active: 1_618 };
 /** The first two queues of a SCSI controller carry control requests and events. */
 const FIRST_SCSI_QUEUE = 2;
 /** The PCI class of a SATA controller, its register region, and the offsets of the ports' registers (AHCI 1.3.1, 3.3). */
@@ -70,28 +91,80 @@ export const readDiskActivity = async (
   return disks;
 };
 
-/** Adds an observation. The caller must observe at least once a second while `sinceMs` stays the same. */
-export const trackDiskWait = (
-  previous: DiskWait | undefined,
-  observed: DiskActivity & { readonly atMs: number },
-  limits: { readonly bytesPerSecond?: number | undefined; readonly iops?: number | undefined } = {},
-): DiskWait => {
-  const { atMs } = observed;
-  const before = previous ?? { ...observed, sinceMs: null, throttledUntilMs: 0 };
-  const spentMs = observed.totalMs - before.totalMs;
-  // QEMU lets a large request pass, and then holds back the next one until the average is within the limit.
-  const debtMs = (1_000 * (observed.bytes - before.bytes)) / (limits.bytesPerSecond ?? Number.POSITIVE_INFINITY);
-  const throttledUntilMs = debtMs > 0 ? atMs + debtMs : before.throttledUntilMs;
-  const result = (sinceMs: number | null): DiskWait => ({ ...observed, sinceMs, throttledUntilMs });
-  if (!observed.hasOpenRequests) return result(null);
-  if (atMs < throttledUntilMs) return result(atMs);
-  if (spentMs <= BUSY_SHARE * (atMs - before.atMs)) return result(before.sinceMs ?? atMs);
+/** Adds an observation. `getPollDelayMs` says when the next one is due. */
+export const trackDiskWait = (previous: DiskWait | undefined, observed: Observation, limits: Limits = {}): DiskWait => {
+  const { atMs, hasOpenRequests } = observed;
+  const unknown = { openSinceMs: null, earliestMs: atMs, throttledUntilMs: 0, waits: [], stalledSinceMs: null };
+  const before = previous ?? { ...observed, ...unknown, isActive: false };
+  // QEMU lets a request pass, and then holds back the next one until the average is within the limits.
+  const debtSeconds = Math.max(
+    (observed.bytes - before.bytes) / (limits.bytesPerSecond ?? Number.POSITIVE_INFINITY),
+    (observed.requests - before.requests) / (limits.iops ?? Number.POSITIVE_INFINITY),
+  );
+  const throttledUntilMs = debtSeconds > 0 ? atMs + 1_000 * debtSeconds : before.throttledUntilMs;
+  const isBusy = observed.totalMs - before.totalMs > BUSY_SHARE * (atMs - before.atMs);
+  const stuckSinceMs = hasOpenRequests && !isBusy && atMs >= throttledUntilMs ? before.openSinceMs : null;
   const isLimited = limits.iops !== undefined || limits.bytesPerSecond !== undefined;
-  const isSlow = !isLimited && spentMs >= STALLED_AFTER_MS * (observed.requests - before.requests);
-  return result(isSlow ? atMs - STALLED_AFTER_MS : atMs);
+  const startMs = stuckSinceMs ?? (isLimited ? null : findCompletedWaitStart(before, observed));
+  const waits = addWait(before.waits, { fromMs: Math.max(startMs ?? atMs, throttledUntilMs), toMs: atMs });
+  const next = {
+    ...observed,
+    openSinceMs: hasOpenRequests ? (stuckSinceMs ?? atMs) : null,
+    earliestMs: stuckSinceMs === null ? (hasOpenRequests ? before.atMs : atMs) : before.earliestMs,
+    isActive: 1_000 * (observed.requests - before.requests) > atMs - before.atMs,
+    throttledUntilMs,
+    waits,
+  };
+  return { ...next, stalledSinceMs: findStallStart({ ...next, stalledSinceMs: before.stalledSinceMs }) };
 };
 
-export const isStalled = ({ atMs, sinceMs }: DiskWait): boolean => atMs - (sinceMs ?? atMs) >= STALLED_AFTER_MS;
+/** Returns the time until the next observation, or null if the disk is so quiet that its averages show every wait. */
+export const getPollDelayMs = ({ atMs, openSinceMs, earliestMs, isActive, waits }: DiskWait): number | null => {
+  const mayBeWaiting = openSinceMs !== null && (openSinceMs < atMs || atMs - earliestMs > MIN_WAIT_MS);
+  if (mayBeWaiting || waits.length > 0) return POLL_MS.waiting;
+  return isActive ? POLL_MS.active : null;
+};
+
+/** Returns since when the requests that have just completed had been waiting, or null if the disk was only busy. */
+const findCompletedWaitStart = (before: DiskWait, { atMs, hasOpenRequests, requests, totalMs }: Observation) => {
+  if (requests === before.requests) return null;
+  const spentMs = totalMs - before.totalMs;
+  const averageMs = spentMs / (requests - before.requests);
+  if (hasOpenRequests && averageMs >= GRACE_MS) return atMs - GRACE_MS;
+  const wasStuck = before.openSinceMs !== null && before.openSinceMs < before.atMs;
+  // The times of concurrent requests add up, so a long queue of a healthy disk also has a high average.
+  const isSequential = spentMs <= atMs - before.earliestMs;
+  if (isSequential && (wasStuck || averageMs >= MIN_WAIT_MS / 2)) return atMs - spentMs;
+  return wasStuck && before.waits.at(-1)?.toMs === before.atMs ? before.openSinceMs : null;
+};
+
+const addWait = (waits: readonly Wait[], added: Wait): Wait[] => {
+  const recent = waits.filter(({ toMs }) => toMs > added.toMs - HISTORY_MS);
+  if (added.toMs - added.fromMs < MIN_WAIT_MS) return recent;
+  const overlapping = recent.find(({ toMs }) => toMs >= added.fromMs);
+  const fromMs = Math.min(added.fromMs, overlapping?.fromMs ?? added.fromMs);
+  return [...recent.filter(({ toMs }) => toMs < fromMs), { fromMs, toMs: added.toMs }];
+};
+
+const getWaitingShare = ({ atMs, waits }: DiskWait, windowMs: number): number =>
+  waits.reduce((sum, { fromMs, toMs }) => sum + Math.max(0, toMs - Math.max(fromMs, atMs - windowMs)), 0) / windowMs;
+
+/**
+ * A stall ends with its only wait. After repeated waits, the disk must work for twice as long as it did between them,
+ * so that a flapping link causes one stall.
+ */
+const findStallStart = (disk: DiskWait): number | null => {
+  const { atMs, hasOpenRequests, stalledSinceMs, waits } = disk;
+  const first = waits[0];
+  const last = waits.at(-1);
+  if (first === undefined || last === undefined) return null;
+  const gapsMs = waits.map(({ fromMs }, index) => fromMs - (waits[index - 1]?.toMs ?? fromMs));
+  const holdMs = Math.min(SHARE_WINDOW_MS, 2 * Math.max(hasOpenRequests ? MIN_WAIT_MS : 0, ...gapsMs));
+  if (atMs - last.toMs >= holdMs) return null;
+  if (stalledSinceMs !== null) return getWaitingShare(disk, HISTORY_MS) >= STALLED_SHARE / 2 ? stalledSinceMs : null;
+  const isWaiting = last.toMs === atMs && atMs - first.fromMs >= GRACE_MS;
+  return isWaiting && getWaitingShare(disk, SHARE_WINDOW_MS) >= STALLED_SHARE ? first.fromMs : null;
+};
 
 /** QEMU rejects the query if the disk has just been removed, or if the guest has not set up the queue. */
 const isAnyQueueInUse = async (qmp: Qmp, { path, first, count }: { path: string; first: number; count: number }) => {

@@ -36,10 +36,17 @@ export const MAX_SMALL_PACKET_BYTES = 1_400;
 
 const faults = new Set<NetworkFault>();
 
+/** Called before a fault starts or ends, so that a model that draws its packets late can catch up. */
+export const faultObservers = new Set<() => void>();
+
 /** Applies a fault until the returned function is called. */
 export const addNetworkFault = (fault: NetworkFault): (() => void) => {
+  for (const observe of faultObservers) observe();
   faults.add(fault);
-  return () => void faults.delete(fault);
+  return () => {
+    for (const observe of faultObservers) observe();
+    faults.delete(fault);
+  };
 };
 
 const affects = (fault: NetworkFault, network: Network): boolean => (fault.network ?? network) === network;

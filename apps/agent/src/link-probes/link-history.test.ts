@@ -35,7 +35,12 @@ describe('the faults of links', () => {
   it.each([
     ['ignores a short outage', '.lxxl...', '........'],
     ['does not call a new link working before its first reply', 'xxxx', '??DD'],
-    ['ends an outage after five good samples, and sees no loss in it', '.l.l.lxxxl.x.l.....', '........DDDDDDDD...'],
+    ['ends an outage after five good samples, and sees no loss in it', '.l.l.lxxxl.l.l.....', '........DDDDD......'],
+    ['reports a flapping link from its second outage', '.hxh....hxh....hxh..', '........llllllllllll'],
+    ['keeps that fault through long outages', '.xxxx......xxxxxx......', '...DDDDDD..llllllllllll'],
+    ['notices returns that are shorter than a sample', '.xxhxxhxxx', '....llllll'],
+    ['calls a flapping link down after 30 silent seconds', `.x.${'x'.repeat(16)}`, `...${'l'.repeat(14)}DD`],
+    ['ends the flapping a minute after the last outage', `.x.x${'.'.repeat(31)}`, `...${'l'.repeat(30)}..`],
     ['calls a link down that passes only pings', '.tttttttt.....', '...DDDDDDDDDD.'],
     ['finds missing large frames', '.LLLLL......', '....FFFFFF..'],
     ['does not mistake heavy loss for missing large frames', '.hhhhhh', '.....ll'],

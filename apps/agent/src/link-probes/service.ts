@@ -11,7 +11,7 @@ import { withTimeout } from '@quorate/kit/abort';
 import { createFeed } from '@quorate/kit/feed';
 import { runLoop } from '@quorate/kit/loop';
 import type { AgentContext } from '../context';
-import { addSample, createLinkHistory, getLinkResult, updateFaults } from './link-history';
+import { addSample, createLinkHistory, getLinkResult, type LinkHistory, updateFaults } from './link-history';
 import { startPing } from './ping';
 
 type ProbesContext = Pick<AgentContext, 'callReplica' | 'clock' | 'logger' | 'searchPath' | 'signal'>;
@@ -53,7 +53,9 @@ export const startLinkProbes = (context: ProbesContext) => {
       runSignal.throwIfAborted();
       if (addresses.has(address) && link?.isRunning() && link.mtu === mtu) continue;
       link?.stop();
-      if (addresses.has(address)) links.set(address, startLink(context, { address, mtu }));
+      // `ping` can exit in each outage of a flapping link, if the host loses its route with the carrier.
+      const history = link?.history ?? createLinkHistory();
+      if (addresses.has(address)) links.set(address, startLink(context, { address, mtu, history }));
       else links.delete(address);
     }
     linkCount.set(links.size);
@@ -82,9 +84,8 @@ export const startLinkProbes = (context: ProbesContext) => {
 /** Pings one address with small packets, and with packets of the size `mtu` unless that is null. */
 const startLink = (
   { logger, searchPath }: ProbesContext,
-  { address, mtu }: { address: string; mtu: number | null },
+  { address, mtu, history }: { address: string; mtu: number | null; history: LinkHistory },
 ) => {
-  const history = createLinkHistory();
   let isRunning = true;
   const onExit = (stderr: string | null): void => {
     if (isRunning) logger.debug({ address, stderr }, 'ping exited');

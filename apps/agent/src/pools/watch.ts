@@ -48,6 +48,11 @@ export const createPoolWatch = (
     watched.get(toKey(pool))?.stop.abort();
     watched.delete(toKey(pool));
   };
+  const setLost = ({ pool, lost }: WatchedPool, error: AppError): void => {
+    if (lost.signal.aborted) return;
+    logger.warn({ pool: pool.name, reason: error.message }, 'a storage pool is not responding');
+    lost.abort(error);
+  };
   const check = async (entry: WatchedPool): Promise<void> => {
     const { pool, lost } = entry;
     if (clock.monotonic() - entry.trackedAtMs > UNUSED_AFTER_MS) return forget(pool);
@@ -59,11 +64,10 @@ export const createPoolWatch = (
       entry.rejectsFencedWrites = result.rejectsFencedWrites;
       entry.isUnsafeForHa = result.isUnsafeForHa === true;
     }
-    if (signal.aborted || lost.signal.aborted === (result?.kind === 'lost')) return;
-    if (result?.kind === 'lost') {
-      logger.warn({ pool: pool.name, reason: result.error.message }, 'a storage pool is not responding');
-      return lost.abort(result.error);
-    }
+    if (signal.aborted) return;
+    if (result?.kind === 'lost') return setLost(entry, result.error);
+    // The pool can have been marked as lost during the ping.
+    if (!lost.signal.aborted || entry.findLoss !== undefined) return;
     logger.info({ pool: pool.name }, 'a storage pool is responding again');
     entry.lost = new AbortController();
   };
@@ -100,7 +104,12 @@ export const createPoolWatch = (
     forget,
     /** Makes a watched pool lost until `findLoss` returns null. A ping is too small to notice a bad link. */
     markLost: (name: string, findLoss: () => AppError | null): void => {
-      for (const entry of watched.values()) if (entry.pool.name === name) entry.findLoss = findLoss;
+      const error = findLoss();
+      for (const entry of watched.values()) {
+        if (entry.pool.name !== name || error === null) continue;
+        entry.findLoss = findLoss;
+        setLost(entry, error);
+      }
     },
     /** Wraps `handle`, so that a call fails with `POOL_UNUSABLE` if a pool in its input stays lost. */
     guardCalls:

@@ -14,7 +14,7 @@ import type { VmContext } from './deps';
 import type { ManagedVm } from './managed-vm';
 import type { VmTable } from './table';
 
-const CHECK_INTERVAL_MS = { idle: 5_000, lost: 2_000 };
+const CHECK_INTERVAL_MS = { idle: 5_000, lost: 2_000, lossy: 1_000 };
 /**
  * If other nodes can take over `withinMs` after the loss, the fault is this node's, and `waitMs` only lets a short one pass.
  * Otherwise, the storage itself was down, and this node gets time to reconnect.
@@ -91,6 +91,12 @@ const findFailoverCause = (vm: ManagedVm): string | undefined => {
   return listFencingPools(vm).length === pools.length ? pools.find(({ lost }) => lost.aborted)?.name : undefined;
 };
 
+/** Returns the faults of this node's storage links, if it is not just one link that fails. */
+const listOwnLinkFaults = ({ listLinkFaults }: Pick<VmContext, 'listLinkFaults'>) => {
+  const faults = (listLinkFaults?.() ?? []).filter(({ network }) => network === 'storage');
+  return faults.length < 2 ? [] : faults;
+};
+
 /**
  * If a guest stalls or a ping fails while this node's own storage link is faulty, the pool in Ceph stays lost until that
  * link works. Otherwise, each request that gets through would call the failover off.
@@ -101,7 +107,7 @@ const markStalledPools = ({ activeRun, context, record }: ManagedVm): void => {
     if (activeRun === null || getPoolCapabilities(pool).fencing !== 'blocklist') continue;
     if (!activeRun.stall?.slots.includes(slot) && !context.poolWatch?.track(pool).lost.aborted) continue;
     context.poolWatch?.markLost(pool.name, () => {
-      if ((context.listLinkFaults?.() ?? []).filter(({ network }) => network === 'storage').length < 2) return null;
+      if (listOwnLinkFaults(context).length === 0) return null;
       const message = `cannot use storage pool ${pool.name}: this host's storage link is faulty`;
       return new AppError('POOL_UNUSABLE', { message, hint: "Check the host's cable and its port on the switch." });
     });
@@ -120,7 +126,9 @@ const powerOff = async (vm: ManagedVm, activeRun: ActiveRun, pool: string): Prom
 };
 
 /** Powers off the HA VMs of a lost pool once other nodes have been able to run them for long enough. */
-export const startLostPoolFailover = ({ callReplica, clock, logger, signal }: VmContext, { list }: VmTable): void => {
+export const startLostPoolFailover = (context: VmContext, { list }: VmTable): void => {
+  const { callReplica, clock, logger, signal } = context;
+  const isLinkLossy = (): boolean => listOwnLinkFaults(context).filter(({ fault }) => fault === 'loss').length >= 2;
   /** When each VM lost its pool, and since when every response has confirmed a takeover, in monotonic milliseconds. */
   let lostAtMs = new Map<ActiveRun | null, number>();
   let confirmedSinceMs = new Map<ActiveRun, number>();
@@ -143,7 +151,9 @@ export const startLostPoolFailover = ({ callReplica, clock, logger, signal }: Vm
       if (vm.activeRun === null || pool === undefined || !ids.includes(vm.record.spec.id)) continue;
       const sinceMs = previous.get(vm.activeRun) ?? clock.monotonic();
       const isEarly = sinceMs - (lostAtMs.get(vm.activeRun) ?? sinceMs) <= PROMPT.withinMs;
-      const isPrompt = isEarly && promptIds.includes(vm.record.spec.id);
+      // Waiting does not help a guest that its host's link keeps stalling, however late the other nodes recover.
+      const isStalledByLink = vm.activeRun.stall !== undefined && isLinkLossy();
+      const isPrompt = (isEarly || isStalledByLink) && promptIds.includes(vm.record.spec.id);
       if (clock.monotonic() - sinceMs < (isPrompt ? PROMPT.waitMs : waitMs))
         confirmedSinceMs.set(vm.activeRun, sinceMs);
       else
@@ -152,6 +162,7 @@ export const startLostPoolFailover = ({ callReplica, clock, logger, signal }: Vm
         );
     }
   };
-  const everyMs = () => CHECK_INTERVAL_MS[lostAtMs.size > 0 ? 'lost' : 'idle'];
+  const everyMs = (): number =>
+    isLinkLossy() ? CHECK_INTERVAL_MS.lossy : CHECK_INTERVAL_MS[lostAtMs.size > 0 ? 'lost' : 'idle'];
   runLoop({ name: 'lost-pools', everyMs, clock, logger, signal, run });
 };

@@ -9,7 +9,7 @@ import { GUEST_AGENT_WAIT_MS, getMaxBootWaitMs } from '@quorate/core/vms/start-o
 import { findDisk, getAttachedDisks } from '@quorate/core/vms/vm-disks';
 import { getVmSettings } from '@quorate/core/vms/vm-settings';
 import { FILES } from '@quorate/qemu/arguments';
-import { type DiskWait, isStalled, readDiskActivity, STALLED_AFTER_MS, trackDiskWait } from '@quorate/qemu/disk-waits';
+import { type DiskWait, getPollDelayMs, readDiskActivity, trackDiskWait } from '@quorate/qemu/disk-waits';
 import { readDiskCounters } from '@quorate/qemu/disks';
 import { createGuestMetricsReader, type GuestMetricsReader } from '@quorate/qemu/guest-metrics';
 import { readProcessUsage } from '@quorate/qemu/process';
@@ -27,8 +27,6 @@ const UNRESPONSIVE_AFTER_MS = 5_000;
 const FROZEN_AFTER_SAMPLES = 4;
 const BOOT_POLL_MS = 500;
 const DISK_POLL_MS = 5_000;
-/** Not a round number, so that the polls do not keep hitting the writes of a guest that writes once a second. */
-const WAITING_DISK_POLL_MS = 618;
 
 /** Aligns all VMs to the same instant, so that the agent wakes up once and reads the network counters once. */
 const getAlignedDelayMs = (nowMs: number, everyMs: number): number => everyMs * 1.5 - ((nowMs + everyMs / 2) % everyMs);
@@ -100,8 +98,8 @@ const watchDisks = async (vm: ManagedVm, activeRun: ActiveRun): Promise<never> =
   const { clock, onStatusChange } = vm.context;
   let waits: DiskWait[] = [];
   for (;;) {
-    const isWaiting = waits.some(({ sinceMs, atMs }) => sinceMs !== null && sinceMs < atMs);
-    const delayMs = isWaiting ? WAITING_DISK_POLL_MS : getAlignedDelayMs(clock.monotonic(), DISK_POLL_MS);
+    const delaysMs = waits.flatMap((wait) => getPollDelayMs(wait) ?? []);
+    const delayMs = delaysMs.length > 0 ? Math.min(...delaysMs) : getAlignedDelayMs(clock.monotonic(), DISK_POLL_MS);
     await clock.sleep(delayMs, activeRun.tracking.signal);
     const { qmp, run } = activeRun;
     const disks = { slots: getAttachedDisks(run.spec).map(({ slot }) => slot), cpus: run.spec.cpus };
@@ -113,9 +111,10 @@ const watchDisks = async (vm: ManagedVm, activeRun: ActiveRun): Promise<never> =
       const previous = waits.find(({ slot }) => slot === activity.slot);
       return trackDiskWait(previous, { ...activity, atMs }, findDisk(vm.record.spec, activity.slot)?.limits);
     });
-    const slots = waits.filter(isStalled).map(({ slot }) => slot);
+    const slots = waits.flatMap(({ slot, stalledSinceMs }) => (stalledSinceMs === null ? [] : slot));
     if (slots.join() === (activeRun.stall?.slots ?? []).join()) continue;
-    const since = activeRun.stall?.since ?? new Date(clock.now() - STALLED_AFTER_MS).toISOString();
+    const stalledForMs = Math.max(0, ...waits.map(({ stalledSinceMs }) => atMs - (stalledSinceMs ?? atMs)));
+    const since = activeRun.stall?.since ?? new Date(clock.now() - stalledForMs).toISOString();
     activeRun.stall = slots.length === 0 ? undefined : { since, slots };
     onStatusChange();
   }

@@ -59,6 +59,11 @@ describe('findNetworkFaults', () => {
     expect(diagnose(['a>b storage down', 'b>a storage loss'])).toEqual(['a-b storage loss']);
   });
 
+  it('tells a dead host with one recently interrupted link from a host whose port flaps', () => {
+    expect(diagnose(['a>c management+storage loss', 'b>c management+storage down'], { c: DEAD })).toEqual([]);
+    expect(diagnose(['ab>c management+storage loss'], { c: DEAD })).toEqual(['c management+storage loss']);
+  });
+
   it('claims nothing if no pings work', () => {
     expect(diagnose(['abcxy>abc storage down'])).toEqual([]);
   });

@@ -78,6 +78,11 @@ const buildLinkMap = (aliveNodes: readonly ProbingNode[], network: LinkNetwork) 
     return seen.length > 0 && !seen.includes('ok') && [...(results.get(host)?.values() ?? [])].includes('ok');
   };
   const ignoring = new Set(hosts.filter(ignoresPings));
+  // If a host fails soon after another outage, the link that both have interrupted looks as if it flaps.
+  const isLost = (host: string): boolean =>
+    !results.has(host) && [...trusted].some((name) => results.get(name)?.get(host) === 'down');
+  for (const host of hosts.filter(isLost))
+    for (const seen of results.values()) if (seen.get(host) === 'loss') seen.set(host, 'down');
 
   const getState = (a: string, b: string, suspects: readonly string[] = []): LinkState => {
     const getResult = (from: string, to: string) =>

@@ -139,6 +139,8 @@ export class CephCluster {
   locate(name: string): {
     readonly primary?: Process | undefined;
     readonly isActive: boolean;
+    /** The running OSDs to which the primary cannot send its copies of a write. */
+    readonly unreachable: readonly Osd[];
     readonly latencyMs: number;
   } {
     const hash = [...name].reduce((sum, character) => (sum * 31 + character.charCodeAt(0)) % 65_521, 0);
@@ -149,6 +151,7 @@ export class CephCluster {
     return {
       primary,
       isActive: acting.length >= MIN_SIZE && world.nowMs >= this.#peeredAtMs && acting.every(responds),
+      unreachable: acting.filter((osd) => isRunning(osd.process) && !responds(osd)),
       latencyMs: Math.max(0, ...acting.map(({ latencyMs }) => latencyMs)),
     };
   }

@@ -7,7 +7,7 @@ import { getCurrentProcess, type Process } from '../../kernel/host';
 import { canConnect, canSend, drawLatencyMs } from '../../kernel/network';
 import { schedule, world } from '../../kernel/world';
 import type { DiskData } from '../qemu/images';
-import { type CephCluster, carriesData, isRunning } from './cluster';
+import { type CephCluster, carriesData, isRunning, type Osd } from './cluster';
 
 /** One connection to Ceph. Its watches last until `WATCH_TIMEOUT_MS` after `heardAtMs`. */
 export type Client = {
@@ -33,6 +33,8 @@ type Request = {
   /** The OSD to which the client last sent the request. */
   target?: Process | undefined;
   arrivedAtMs?: number | undefined;
+  /** The OSD to which the primary retransmits the request. */
+  replica?: Osd | undefined;
   retryAtMs: number;
   backoffMs: number;
 };
@@ -46,6 +48,9 @@ const POLL_MS = 100;
 const BACKOFF_MS = { min: 200, max: 10_000 };
 /** For this long, the kernel still sends a request whose connection was closed. */
 const ORPHAN_MS = 20_000;
+
+/** A request no longer waits for an OSD that is marked as down. */
+const isBackingOff = ({ replica, retryAtMs }: Request): boolean => world.nowMs < retryAtMs && replica?.isUp !== false;
 
 const pools = new WeakMap<CephCluster, Pool>();
 
@@ -154,17 +159,19 @@ export class Pool {
     const { process, isClosed } = request.client;
     const { host } = process;
     const isGone = isClosed || process.exit !== null;
-    const { primary, isActive, latencyMs } = this.ceph.locate(request.name);
+    const { primary, isActive, unreachable, latencyMs } = this.ceph.locate(request.name);
     if (primary !== request.target && (request.target === undefined || !isGone)) {
       if (process.freezeCount > 0 && request.target !== undefined) return false;
       Object.assign(request, { target: primary, arrivedAtMs: undefined, retryAtMs: 0, backoffMs: BACKOFF_MS.min });
     }
     const isOrphanLost = host.bootCount !== request.bootCount || world.nowMs - request.createdAtMs > ORPHAN_MS;
     if (isGone && (request.reply || primary !== request.target || (!request.arrivedAtMs && isOrphanLost))) return true;
-    if (primary === undefined || world.nowMs < request.retryAtMs) return false;
+    if (primary === undefined || isBackingOff(request)) return false;
     if (canSend(host, primary.host, 'storage')) request.arrivedAtMs ??= world.nowMs;
     if (isActive && world.nowMs >= (request.arrivedAtMs ?? Number.NaN) + latencyMs) request.reply ??= request.execute();
-    if (request.arrivedAtMs && request.reply === undefined) return false;
+    // A write waits for the primary's next retransmission, so it waits for longer than a short outage lasts.
+    request.replica = unreachable[0];
+    if (request.arrivedAtMs && request.reply === undefined && request.replica === undefined) return false;
     // The pool's ping is small enough for a link that stalls the guests.
     const isPassing =
       request.name === 'rbd_directory' ? canConnect(host, primary.host, 'storage') : carriesData(host, primary.host);

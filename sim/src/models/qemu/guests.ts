@@ -27,6 +27,8 @@ export class Guest {
   /** Set this before a revert to a snapshot. It allows one boot from an older disk. */
   mayRevert = false;
   ignoresPowerButton = false;
+  /** A guest does not notice an outage between two writes. */
+  writeEveryMs = 2_000;
   /** How many CPUs the running guest tries to use. */
   busyCpus = 0;
   /** Makes the running guest power itself off. */

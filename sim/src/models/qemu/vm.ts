@@ -20,7 +20,6 @@ export type NodeOptions = FileOptions & {
   readonly 'read-only'?: boolean;
 };
 
-const WRITE_EVERY_MS = 2_000;
 export const BOOT_DISK = 'disk0';
 
 export const isRbdNode = ({ file }: NodeOptions): boolean => typeof file === 'object' && file.driver === 'rbd';
@@ -104,7 +103,12 @@ export class Vm {
     this.emit('RESUME');
     this.guest?.start(this.memory === null);
     if (this.guest !== null) this.guest.shutDown = () => schedule(0, () => this.shutDown(), this.process);
-    this.#writer = setInterval(() => this.#write(), WRITE_EVERY_MS);
+    this.#keepWriting();
+  }
+
+  #keepWriting(): void {
+    if (this.guest === null) return;
+    this.#writer = setTimeout(() => this.#keepWriting(), this.guest.writeEveryMs);
     this.#write();
   }
 
@@ -113,7 +117,7 @@ export class Vm {
     const wasRunning = this.state === 'running';
     this.state = state;
     if (!wasRunning) return;
-    clearInterval(this.#writer);
+    clearTimeout(this.#writer);
     this.guest?.stop(this.process, state);
     this.emit('STOP');
   }

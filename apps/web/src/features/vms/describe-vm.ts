@@ -51,7 +51,7 @@ export const VM_STATE_DISPLAY: Readonly<Record<VmState, StateDisplay>> = {
     label: 'stalled',
     tone: 'critical',
     meaning:
-      'The guest has been waiting for its disks for at least ten seconds. It continues when the storage responds.',
+      'The guest spends at least a fifth of its time waiting for its disks. It continues when the storage responds.',
   },
   unresponsive: {
     label: 'unresponsive',

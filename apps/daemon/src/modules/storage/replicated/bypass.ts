@@ -21,7 +21,7 @@ import type { StorageRecord } from './store';
 type Evidence = Pick<BypassView, 'areGuestsStalled' | 'faults' | 'probes'>;
 
 const CALL_TIMEOUT_MS = 10_000;
-/** Guests stall on and off while packets are lost, so a stall counts for this long. */
+/** A stall can end before the pings have shown its cause, so it counts for this long. */
 const STALL_COUNTS_MS = 30_000;
 const REASONS = {
   link: 'The link is faulty. The disks at its ends keep their copies, and the other hosts serve the guests',
@@ -29,16 +29,21 @@ const REASONS = {
   disk: 'Guests have stalled because the disk is very slow',
 } satisfies Record<Bypass['kind'], string>;
 
-/** Returns the iteration. It resolves to true if it has changed Ceph. */
+/**
+ * Returns the iteration, which resolves to true if it has changed Ceph. `isUrgent` is true while a link that can need a
+ * bypass has none. Ceph accepts one only at some moments while the link flaps.
+ */
 export const createBypassRound = (deps: StorageDeps, observer: CephObserver) => {
   const { clock } = deps;
   /** The bypass that this replica has applied as the leader, and when it last saw its fault, in monotonic time. */
   let applied: { readonly bypass: Bypass; faultyAtMs: number } | null = null;
   let stalledAtMs = Number.NEGATIVE_INFINITY;
-  return async (signal: AbortSignal): Promise<boolean> => {
+  let isUrgent = false;
+  const run = async (signal: AbortSignal): Promise<boolean> => {
     const observation = await observeAsLeader(deps, observer, signal);
     if (observation === null) {
       applied = null;
+      isUrgent = false;
       return false;
     }
     const { ceph } = observation;
@@ -51,11 +56,13 @@ export const createBypassRound = (deps: StorageDeps, observer: CephObserver) => 
     if (applied !== null && isFaulty(applied.bypass, evidence)) applied.faultyAtMs = clock.monotonic();
     const stableForMs = applied === null ? 0 : clock.monotonic() - applied.faultyAtMs;
     const bypass = planBypass({ ...evidence, areGuestsStalled, state, stableForMs, nowMs: clock.now() });
+    isUrgent = applied === null && evidence.faults.some(({ fault }) => fault === 'loss');
     // Another leader can have been interrupted, so a new one applies the current bypass once more.
     if (bypass === current && (current === null || applied !== null)) return false;
 
     const change = { kind: 'setBypass', bypass } as const;
-    const isApplied = await changeCeph(deps, { ceph, change }, withTimeout(signal, CALL_TIMEOUT_MS)).finally(
+    const request = { ceph: { ...ceph, source: chooseSource(ceph, evidence) }, change };
+    const isApplied = await changeCeph(deps, request, withTimeout(signal, CALL_TIMEOUT_MS)).finally(
       observer.invalidate,
     );
     if (!isApplied && bypass !== current) return false;
@@ -64,6 +71,14 @@ export const createBypassRound = (deps: StorageDeps, observer: CephObserver) => 
     recordChange(deps, { ...evidence, state }, bypass);
     return true;
   };
+  return { run, isUrgent: () => isUrgent };
+};
+
+/** A host with a flapping link can report Ceph's state, and lose its connection in the middle of the change. */
+const chooseSource = ({ source, state }: Ceph, { faults }: Evidence): string => {
+  const isSound = (name: string): boolean => faults.every(({ hosts }) => !hosts.includes(name));
+  const other = state.monitors.find(({ name, isInQuorum }) => isInQuorum && isSound(name));
+  return isSound(source) ? source : (other?.name ?? source);
 };
 
 /** Returns null unless this replica leads, the set-up has finished, and Ceph responds. */

@@ -43,6 +43,7 @@ import type { StorageReader } from './store';
 type Mutation = AuditedMutationContext;
 
 const TICK_MS = 20_000;
+const URGENT_TICK_MS = 1_000;
 /** How often Ceph is read. The leader acts on the result, and the other replicas only report it. */
 const READ_EVERY_MS = { leader: 5_000, follower: 8_000 };
 /** A shorter silence is usually an election of the monitors, or a replica that is still connecting to the hosts. */
@@ -145,9 +146,10 @@ const startLoops = (deps: StorageDeps, observer: CephObserver) => {
   const bypass = runLoop({
     ...options,
     name: 'storage-bypass',
+    everyMs: () => (bypassRound.isUrgent() ? URGENT_TICK_MS : TICK_MS),
     backoff: { baseMs: 1_000, maxMs: READ_EVERY_MS.leader },
     run: async (signal): Promise<void> => {
-      if (hasRecord && (await bypassRound(signal))) health.wake();
+      if (hasRecord && (await bypassRound.run(signal))) health.wake();
     },
   });
   const getReadIntervalMs = () => (hasRecord ? READ_EVERY_MS[isLeader(deps) ? 'leader' : 'follower'] : TICK_MS);
