@@ -270,9 +270,9 @@ export const mutations = {
     scenario: 'a late retry of a deletion does not delete a new VM of the same name',
   },
   'incident-omits-vms': {
-    file: 'packages/core/src/incidents/plan.ts',
-    original: 'diagnosis.vms.slice(0, MAX.vms)',
-    replacement: 'diagnosis.vms.slice(0, 0)',
+    file: 'packages/core/src/incidents/build-record.ts',
+    original: 'account.vms.slice(0, MAX.vms)',
+    replacement: 'account.vms.slice(0, 0)',
     scenario: 'a critical alert names the VMs of a dead host',
   },
   // Reverts 7ef8ba5f1, "jobs: return the first job to a retried mutation".

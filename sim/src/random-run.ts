@@ -9,6 +9,7 @@ import { sleep, world } from './kernel/world';
 import { MINUTE, SECOND } from './scenario';
 import { note } from './timeline';
 import { ADMINISTRATION, EVERYDAY } from './workloads/catalog';
+import { SINGLE_FAULTS, type SingleFaultName, startSingleFaults } from './workloads/single-faults';
 import type { Workload } from './workloads/workload';
 
 /** Starts a fault on a host, or returns nothing if it does not apply there. */
@@ -46,6 +47,8 @@ const SLOW: Pace = {
 };
 /** Most faults last long enough for a failover, a bypass and an incident that names the cause. */
 const LASTING: Pace = { name: 'lasting', gaps: [[1, 30 * SECOND]], durations: [[1, 2 * MINUTE]] };
+/** This has no common divisor with the number of workloads, so each of them still runs. */
+const SINGLE_FAULTS_EVERY = 5;
 const CLOCK_JUMPS_MS = [-2 * MINUTE, 5 * SECOND, 60 * MINUTE];
 
 const RANDOM_FAULTS: readonly RandomFault[] = [
@@ -198,9 +201,21 @@ const run = async ({
   if (concurrentFaults === 1) await untilNoIncidents(cluster);
 };
 
+/** Injects faults one by one, each after the recovery from the last, so that each must leave exactly one incident. */
+const runSingleFaults = async (random: Random, faultMinutes: number): Promise<void> => {
+  const { cluster, strike } = await startSingleFaults({ hasOtherProblem: random.next() < 0.5 });
+  for (const endMs = world.nowMs + faultMinutes * MINUTE; world.nowMs < endMs; ) {
+    await sleep(random.between(0, 10 * SECOND));
+    const name = random.pick(Object.keys(SINGLE_FAULTS)) as SingleFaultName;
+    await strike(name, { host: random.pick(cluster.hosts) ?? cluster.host(0), forMs: random.between(45 * SECOND, 150 * SECOND) });
+  }
+};
+
 /** Chooses the run of a seed. `mayWait` is true if faults overlap, so that the cluster may stop safely and wait. */
 export const planRandomRun = (seed: number, faultMinutes: number) => {
   const random = createRandom(seed, 'plan');
+  if (seed > ADMINISTRATION.length && seed % SINGLE_FAULTS_EVERY === 0)
+    return { summary: 'single faults', mayWait: false, run: () => runSingleFaults(random, faultMinutes) };
   const concurrentFaults = random.pick([1, 2, 3]);
   const nodes = random.pick([0, 0, 1]);
   const pace = random.pick([RAPID, RAPID, concurrentFaults === 1 ? LASTING : RAPID, SLOW]);

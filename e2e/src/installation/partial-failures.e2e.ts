@@ -6,7 +6,6 @@
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Cause, ListIncidentsOutputSchema } from '@quorate/core/api/incidents';
-import { SETTLE_MS } from '@quorate/core/incidents/record';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
 import { saveScreenshot } from '../harness/browser';
 import { runOrThrow } from '../harness/systemd-images';
@@ -147,8 +146,6 @@ const prepare = async (): Promise<Roles> => {
   await waitForNodes(cluster);
   // The bypass of the previous test ends after five minutes.
   await expect.poll(async () => (await cluster.api.readCluster()).incidents, POLL).toEqual([]);
-  // A fault that follows sooner would continue the previous incident.
-  await sleep(SETTLE_MS);
   await cluster.waitUntilHealthy();
   const victim = await findCephLeader(cluster);
   const [peer, witness] = cluster.members.filter((member) => member !== victim) as [Member, Member];

@@ -1,10 +1,10 @@
 /** Checks that the status is true: incidents name the guests that do not run, and end after the faults. */
 import assert from 'node:assert/strict';
 import type { Incident } from '@quorate/core/api/incidents';
-import { sleep, world } from '../kernel/world';
+import { EPOCH_MS, sleep, world } from '../kernel/world';
 import { findGuest } from '../models/qemu/guests';
 import { MINUTE, SECOND, until } from '../scenario';
-import { violate } from '../timeline';
+import { note, violate } from '../timeline';
 import type { Cluster } from './cluster';
 import type { Server } from './server';
 
@@ -72,4 +72,72 @@ export const untilNoIncidents = async ({ replicas }: Cluster, withinMs = 10 * MI
     return true;
   };
   await until('no incident is open', requireNone, withinMs);
+};
+
+/** The time between a fault or its repair and the time that its incident records, at most. */
+const ACCURACY_MS = { start: 20 * SECOND, end: 60 * SECOND };
+
+export type ExpectedIncident = {
+  /** Matches the title that the incident has after its end. Null if the fault heals so soon that it may leave none. */
+  readonly title: RegExp | null;
+  /** How much later than usual the symptoms can begin and end. */
+  readonly lateMs?: { readonly start?: number; readonly end?: number };
+};
+
+/**
+ * Lets a fault last for a time, and waits for the recovery. Asserts that it has left exactly one incident, with the
+ * right cause and times, that every incident that a replica with a quorum has shown is still listed, and that no earlier
+ * incident has changed. Returns the new incident.
+ */
+export const expectOneIncident = async (
+  cluster: Cluster,
+  { inject, forMs }: { readonly inject: () => (() => unknown) | Promise<() => unknown>; readonly forMs: number },
+  { title, lateMs = {} }: ExpectedIncident,
+): Promise<Incident | undefined> => {
+  const list = async () => (await cluster.host(0).admin.incidents.list.query()).incidents;
+  const earlier = await list();
+  const isNew = ({ id }: Incident): boolean => earlier.every((other) => other.id !== id);
+  const shown = new Map<string, string>();
+  const watch = async (isDone: () => boolean): Promise<void> => {
+    for (; !isDone(); await sleep(EVERY_MS)) {
+      const { leader } = cluster;
+      for (const { id, title } of (await readIncidents(leader ? [leader] : [])).flat()) shown.set(id, title);
+    }
+  };
+  let isOver = false;
+  const watching = watch(() => isOver);
+  const startMs = EPOCH_MS + world.nowMs;
+  const repair = await inject();
+  await sleep(forMs);
+  await repair();
+  const endMs = EPOCH_MS + world.nowMs;
+  await cluster.untilHealthy(MINUTE);
+  // A late symptom would open a second incident.
+  await sleep(MINUTE);
+  const haveEnded = async () => (await list()).filter(isNew).every(({ until }) => until !== null);
+  await until('the incident ends', haveEnded, ACCURACY_MS.end + (lateMs.end ?? 0) + 2 * MINUTE).catch(() => undefined);
+  isOver = true;
+  await watching;
+
+  const all = await list();
+  const added = all.filter(isNew);
+  const describe = async ({ id }: Incident) => {
+    const { title, since, until, timeline } = await cluster.host(0).admin.incidents.get.query({ id });
+    const toSeconds = (at: string | null) => at && Math.round((Date.parse(at) - startMs) / SECOND);
+    const entries = timeline.map(({ at, text }) => `\n    ${toSeconds(at)}: ${text}`);
+    return `\n  ${title} From ${toSeconds(since)} to ${toSeconds(until)}${entries.join('')}`;
+  };
+  const story = `a fault of ${Math.round((endMs - startMs) / SECOND)} s left:${(await Promise.all(added.map(describe))).join('')}`;
+  note(story);
+  assert.deepEqual(all.filter((incident) => !isNew(incident)), earlier, story);
+  for (const [id, text] of shown) assert.ok(all.some((it) => it.id === id), `"${text}" has disappeared, and ${story}`);
+  const [incident, second] = added;
+  assert.ok(second === undefined && (incident !== undefined || title === null), story);
+  if (incident === undefined) return undefined;
+  assert.match(incident.title, title ?? /./, story);
+  const startsLateMs = Date.parse(incident.since) - startMs;
+  const endsLateMs = Date.parse(incident.until ?? '') - endMs;
+  assert.ok(startsLateMs > -6 * SECOND && startsLateMs <= ACCURACY_MS.start + (lateMs.start ?? 0), story);
+  assert.ok((title === null || endsLateMs > -6 * SECOND) && endsLateMs <= ACCURACY_MS.end + (lateMs.end ?? 0), story);
+  return incident;
 };

@@ -16,15 +16,18 @@ const MAX_SUMMARIZED = 3;
 const formatNextStep = ({ text, action, target }: NextStep): string =>
   action === 'show-help' || text.includes('"quorate ') ? text : `${text} Command: ${formatCommand(action, target)}`;
 
+const formatState = ({ severity, isRecovered }: Pick<Incident, 'severity' | 'isRecovered'>, terminal: DisplayOptions) =>
+  isRecovered ? 'recovered' : colorize(terminal, SEVERITY_STYLES[severity], severity);
+
 const formatOpenIncident = (incident: Incident, { healthChecks }: ClusterStatus, terminal: DisplayOptions): string => {
-  const { id, severity, title, effect, response, nextStep, since } = incident;
+  const { id, title, effect, response, nextStep, since } = incident;
   const check = healthChecks.find(({ code, subject }) => code === incident.code && subject === incident.subject);
   const details = [
     `${effect} ${response}`.trim(),
     `next step: ${formatNextStep(nextStep)}`,
     `details: ${check === undefined ? '' : `${check.evidence}; `}incident ${id} since ${formatTime(since)}`,
   ];
-  const head = `  ${colorize(terminal, SEVERITY_STYLES[severity], severity)}: ${sanitizeLine(title)}\n`;
+  const head = `  ${formatState(incident, terminal)}: ${sanitizeLine(title)}\n`;
   return head + details.map((line) => `    ${sanitizeLine(line)}\n`).join('');
 };
 
@@ -52,11 +55,12 @@ export const formatProblems = (status: ClusterStatus, terminal: DisplayOptions):
 
 /** Formats the most severe open incident with its next step, and only the titles of a few further problems. */
 export const summarizeProblems = ({ incidents, healthChecks }: ClusterStatus, terminal: DisplayOptions): string => {
+  const open = incidents.filter(({ isRecovered }) => !isRecovered);
   // A check fails for a moment before its incident opens.
   const problems = [
-    ...incidents.map((incident) => ({ ...incident, step: formatNextStep(incident.nextStep) })),
+    ...open.map((incident) => ({ ...incident, step: formatNextStep(incident.nextStep) })),
     ...healthChecks
-      .filter(({ severity }) => incidents.length === 0 && severity !== 'info')
+      .filter(({ severity }) => open.length === 0 && severity !== 'info')
       .map((check) => ({ ...check, effect: check.impact, response: '', step: check.remedy })),
   ].toSorted((a, b) => Number(b.severity === 'critical') - Number(a.severity === 'critical'));
   const lines = problems
@@ -71,13 +75,18 @@ export const summarizeProblems = ({ incidents, healthChecks }: ClusterStatus, te
   return lines.map((line) => `${line}\n`).join('');
 };
 
+const describeState = ({ until, severity, isRecovered }: Incident): string => {
+  if (until !== null) return 'ended';
+  return isRecovered ? 'recovered' : severity;
+};
+
 export const formatIncidents = ({ incidents }: ListIncidentsOutput, { terminal }: Session): string =>
   incidents.length === 0
     ? 'No incidents found.\n'
     : formatTable<Incident>(
         [
           { title: 'ID', cell: ({ id }) => id },
-          { title: 'STATE', cell: ({ until, severity }) => (until === null ? severity : 'ended') },
+          { title: 'STATE', cell: describeState },
           { title: 'STARTED', cell: ({ since }) => formatTime(since) },
           { title: 'ENDED', cell: ({ until }) => (until === null ? '-' : formatTime(until)), extra: 1 },
           { title: 'CAUSE', cell: ({ title }) => title },

@@ -77,7 +77,7 @@ export const AppFrame = (props: AppFrameProps) => {
         !showsIncidents &&
         status.incidents
           .filter(({ code }) => !SUSPENSION_CODES.includes(code) && !ownCodes.includes(code))
-          .map((incident) => <IncidentMessage key={incident.id} incident={incident} />)}
+          .map((incident, order) => <IncidentMessage key={incident.id} incident={incident} order={order} />)}
       {fault === null && <SuspendedBanner healthChecks={status.healthChecks} />}
       <UnconfirmedChangesBanner />
       {!ownHeading && <PageHeader title={title} help={help} isDetail={isDetail} actions={actions?.(page)} />}

@@ -4,7 +4,7 @@ import type { Incident, NextStep } from '@quorate/core/api/incidents';
 import { isAction } from '@quorate/core/steps/actions';
 import type { ReactNode } from 'react';
 import { pageLink } from '../lib/page-link';
-import { TONE_STYLES } from '../ui/tone';
+import { TONE_STYLES, type Tone } from '../ui/tone';
 import { DocumentLink } from './document-link';
 import { usePageContext } from './page-context';
 import { PageLink } from './page-link';
@@ -19,10 +19,14 @@ const LINK_CLASSES = 'py-1 text-xs font-medium underline underline-offset-4';
 
 export const incidentPath = ({ id }: Pick<Incident, 'id'>): string => pageLink('/incidents', { id });
 
-export const IncidentMessage = ({ incident }: IncidentProps) => (
+const getTone = ({ isRecovered, severity }: Incident): Tone => (isRecovered ? 'ok' : severity);
+
+/** `order` is the incident's position in the status, which lists the most urgent one first. */
+export const IncidentMessage = ({ incident, order }: IncidentProps & { readonly order: number }) => (
   <StatusMessage
     topic="cluster"
-    tone={incident.severity}
+    tone={getTone(incident)}
+    order={order}
     role={incident.severity === 'critical' ? 'alert' : 'status'}
     title={incident.title}
     actions={<Actions incident={incident} />}
@@ -42,7 +46,7 @@ type IncidentCardProps = IncidentProps & {
 
 export const IncidentCard = ({ incident, isBrief = false, children }: IncidentCardProps) => {
   const isOpen = incident.until === null;
-  const style = TONE_STYLES[isOpen ? incident.severity : 'neutral'];
+  const style = TONE_STYLES[isOpen ? getTone(incident) : 'neutral'];
   return (
     <article
       aria-label={incident.title}
@@ -51,7 +55,7 @@ export const IncidentCard = ({ incident, isBrief = false, children }: IncidentCa
       <style.icon aria-hidden className={`size-5 shrink-0 max-sm:hidden ${style.text}`} />
       <div className="flex min-w-0 grow basis-64 flex-col gap-0.5 wrap-anywhere">
         <h2 className="font-semibold sm:text-base">
-          {isOpen ? <span className="sr-only">{incident.severity}: </span> : 'Ended: '}
+          {isOpen ? !incident.isRecovered && <span className="sr-only">{incident.severity}: </span> : 'Ended: '}
           {incident.title}
         </h2>
         <p className={isBrief ? 'max-sm:sr-only' : undefined}>
@@ -85,7 +89,7 @@ const Summary = ({ incident: { since, until, effect, response } }: IncidentProps
 
 const Actions = ({ incident, children }: IncidentProps & { readonly children?: ReactNode }) => (
   <>
-    {incident.until === null && <NextStepButton {...incident.nextStep} />}
+    {incident.until === null && !incident.isRecovered && <NextStepButton {...incident.nextStep} />}
     {children ?? (
       <PageLink href={incidentPath(incident)} aria-label={`Timeline: ${incident.title}`} className={LINK_CLASSES}>
         Timeline

@@ -9,7 +9,7 @@ export type Topic = (typeof TOPICS)[number];
 
 const TONES: readonly Tone[] = ['critical', 'warning', 'info', 'ok', 'neutral'];
 
-export type RankedMessage = { readonly id: string; readonly topic: Topic; readonly tone: Tone };
+export type RankedMessage = { readonly id: string; readonly topic: Topic; readonly tone: Tone; readonly order?: number };
 
 const getUrgency = ({ topic, tone }: RankedMessage): number => {
   if (topic === 'outage') return 0;
@@ -18,14 +18,15 @@ const getUrgency = ({ topic, tone }: RankedMessage): number => {
 
 /**
  * Returns the most important message, or undefined if there is none. An outage comes first, because it can cause the
- * other messages. Critical messages follow. The topic, the tone and then the order in `messages` decide the rest.
+ * other messages. Critical messages follow. The topic, the tone and then the order decide the rest.
  */
 export const findTopMessage = (messages: readonly RankedMessage[]): RankedMessage | undefined =>
   messages.toSorted(
     (a, b) =>
       getUrgency(a) - getUrgency(b) ||
       TOPICS.indexOf(a.topic) - TOPICS.indexOf(b.topic) ||
-      TONES.indexOf(a.tone) - TONES.indexOf(b.tone),
+      TONES.indexOf(a.tone) - TONES.indexOf(b.tone) ||
+      (a.order ?? 0) - (b.order ?? 0),
   )[0];
 
 /** Returns the label of the button that shows the other messages. It counts the critical ones among them. */

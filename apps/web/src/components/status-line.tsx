@@ -43,6 +43,8 @@ type StatusMessageProps = {
   readonly tone: Tone;
   /** Decides, with the tone, which message is shown first. Defaults to `page`. */
   readonly topic?: Topic;
+  /** Decides between messages of the same topic and tone. The lowest number is shown first. */
+  readonly order?: number;
   /** Overrides the tone's default icon. */
   readonly icon?: LucideIcon;
   readonly title: ReactNode;
@@ -57,12 +59,12 @@ type StatusMessageProps = {
 
 /** A message that concerns the whole page. It can be rendered anywhere in a page, and appears in the status line. */
 export const StatusMessage = (props: StatusMessageProps) => {
-  const { tone, topic = 'page', icon, title, role, actions, children, details } = props;
+  const { tone, topic = 'page', order = 0, icon, title, role, actions, children, details } = props;
   const line = useContext(LineContext);
   if (!line) throw new Error('StatusMessage must be used inside WithStatusLine');
   const { element, messages, isExpanded, setIsExpanded, add } = line;
   const id = useId();
-  useLayoutEffect(() => add({ id, topic, tone }), [add, id, topic, tone]);
+  useLayoutEffect(() => add({ id, topic, tone, order }), [add, id, topic, tone, order]);
   if (element === null) return null;
   const isTop = findTopMessage(messages)?.id === id;
   const isShown = isTop || isExpanded;

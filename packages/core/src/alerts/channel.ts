@@ -4,8 +4,8 @@
 
 import * as z from 'zod';
 import { type Channel, ChannelSchema, type QuietHours } from '../api/alert-channels';
-import { QUORUM_KEY } from '../incidents/causes';
-import { getNotified, type IncidentRecord, isWithin, SETTLE_MS } from '../incidents/record';
+import { QUORUM_KEY } from '../incidents/parts';
+import { getNotified, type IncidentRecord, isRecovered, isWithin } from '../incidents/record';
 
 /** The stored record of a channel. `ciphertext` is its `ChannelTarget` as encrypted JSON. */
 // @stored etcd/alerts/channels
@@ -80,10 +80,10 @@ export const getPendingAlert = (
   const { untilMs, openedMs, scope, current } = incident;
   const sent = getNotified(incident, channel.name);
   if (untilMs !== null) {
-    if (sent === undefined || sent === 'resolved' || isWithin(SETTLE_MS, untilMs, nowMs)) return null;
+    if (sent === undefined || sent === 'resolved') return null;
     return sent === 'warning' && isQuiet(channel.quiet, nowMs) ? null : 'resolved';
   }
-  if (isMuted(incident, mutes, nowMs)) return null;
+  if (isRecovered(incident) || isMuted(incident, mutes, nowMs)) return null;
   const isCritical = current.severity === 'critical';
   if (sent === 'warning' || sent === 'critical') return sent === 'warning' && isCritical ? 'worsened' : null;
   if (scope.key !== QUORUM_KEY && isWithin(ALERT_DELAY_MS, openedMs, nowMs)) return null;

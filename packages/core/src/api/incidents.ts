@@ -53,8 +53,10 @@ export const IncidentSchema = z.object({
   nextStep: NextStepSchema,
   /** The first 500 VMs that the incident affects now. The state is `unknown` if the VM's node does not respond. */
   vms: z.array(z.object({ name: z.string(), state: z.enum(['down', 'stalled', 'unknown']) })),
+  /** True while an open incident has no symptom left. It ends unless one returns soon. */
+  isRecovered: z.boolean().optional(),
   since: z.string(),
-  /** Null while the incident is open. */
+  /** When the last symptom ended, or null while the incident is open. An ended incident never changes. */
   until: z.string().nullable(),
 });
 export type Incident = z.infer<typeof IncidentSchema>;

@@ -1,4 +1,5 @@
 // The two ways to declare a health check. "Add a health check" in CHECKLISTS.md describes the steps.
+import type { Placement } from '../incidents/parts';
 import type { Action } from '../steps/actions';
 import type { Wording } from '../steps/advice';
 import type { HealthView } from './health-view';
@@ -23,7 +24,13 @@ export type CheckDeclaration<Facts> = {
   /** Returns the facts of each failure. It is absent if a module publishes the facts. */
   readonly find?: (view: HealthView) => readonly Facts[];
   readonly describe: (facts: Facts) => CheckMessages;
+  /** Names the part that has the problem. Without it, or `aboutItem`, no other incident can explain the check. */
+  readonly about?: (check: Pick<CheckMessages, 'severity' | 'subject'>) => Placement;
+  /** Like `about`, for each item of a published list. */
+  readonly aboutItem?: (item: ItemOf<Facts>, items: Facts) => Placement;
 };
+
+type ItemOf<Facts> = Facts extends readonly (infer Item)[] ? Item : never;
 
 type Declarations = Readonly<Record<string, { readonly example: unknown }>>;
 export type FactsOf<Checks extends Declarations> = { [Code in keyof Checks]: Checks[Code]['example'] };

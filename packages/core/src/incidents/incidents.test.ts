@@ -7,8 +7,9 @@ import type { Member } from '../cluster/member';
 import { buildHealthCheck, HEALTH_CHECKS, type PublishedFacts } from '../health/catalog';
 import { evaluatePublished } from '../health/evaluate';
 import type { HealthCheck } from '../health/health-check';
-import type { Evidence, VmOutage } from './causes';
 import { diagnose } from './diagnose';
+import { type Downtime, findDowntime, type LeaderGap } from './downtime';
+import { type Evidence, listFindings, type VmOutage } from './findings';
 import { filterStepsWithoutLeader, planSteps } from './plan';
 import { applyStep, findExcessIncidents, type IncidentRecord, type IncidentStep, toIncident } from './record';
 
@@ -19,6 +20,7 @@ const CHANNEL = { name: 'constructor', severity: 'warning', quiet: null } as Cha
 type Situation = Partial<Pick<Evidence, 'checks' | 'published' | 'outages' | 'restarts' | 'nodes'>> & {
   readonly unreachable?: readonly string[];
   readonly self?: string;
+  readonly downtime?: Downtime;
   readonly actions?: readonly string[];
 };
 type Options = { readonly channel?: Partial<Channel>; readonly mutes?: readonly MuteRecord[] };
@@ -44,6 +46,9 @@ const downDisk = (host: string, osd: number): Partial<PublishedFacts> => ({
   STORAGE_DEGRADED: [{ hosts: [host], isPlanned: false, canHeal: false }],
 });
 const STORAGE_LINK = { NETWORK_LINK_FAILED: [{ networks: ['storage'], fault: 'down', hosts: ['n1', 'n2'] }] } as const;
+const unusable = (pool: string) => ({
+  POOL_UNUSABLE: [{ pool, node: 'n0', reason: 'timeout', storesFiles: pool !== 'ceph' }],
+});
 const STALLED = [outage('web', 'n0', 'stalled')];
 
 /** Runs the planner once a second, and collects the alerts and events. n0 is the leader while there is a quorum. */
@@ -75,16 +80,16 @@ const createCluster = ({ channel, mutes = [] }: Options = {}) => {
       ...evaluatePublished(published),
     ];
     const storage = { storageHosts: NAMES, storagePools: ['ceph'] };
-    const evidence = { checks, published, outages, restarts, nodes, self, isLeader: self === 'n0', ...storage };
+    const evidence = { checks, published, outages, restarts, nodes, members, self, isLeader: self === 'n0', ...storage };
     const incidents = [...records.values()];
-    const diagnoses = diagnose(evidence, incidents, nowMs);
-    observed = new Map(diagnoses.map(({ scope: { key } }) => [key, observed.get(key) ?? nowMs]));
+    const findings = listFindings(evidence, (part) => observed.get(part) ?? nowMs);
+    observed = new Map(findings.map(({ part, sinceMs }) => [part, sinceMs]));
+    const diagnoses = diagnose({ findings, incidents, topology: storage, downtime: situation.downtime ?? null, nowMs });
     const servedBy = { memberId: self, name: self, role: 'voter' as const };
     const actions = (situation.actions ?? []).map((text) => ({ atMs: sinceMs, text, host: null }));
     const view = {
-      ...{ nowMs, hasLeader, incidents, restarts, uptimeMs: 60_000, actions },
+      ...{ nowMs, hasLeader, incidents, published, restarts, uptimeMs: 60_000, actions },
       status: { members, healthChecks: checks, leaderId: hasLeader ? 'n0' : null, servedBy },
-      getObservedMs: (key: string) => nowMs - (observed.get(key) ?? nowMs),
       createId: (key: string) => `${key} ${records.size}`,
     };
     planSteps(view, diagnoses).forEach(apply);
@@ -106,6 +111,12 @@ const createCluster = ({ channel, mutes = [] }: Options = {}) => {
     steps,
     records,
     now: () => nowMs,
+    /** Returns the title of each incident, with its start and its end in seconds. */
+    history: () =>
+      [...records.values()].map((record) => {
+        const [since, until] = [record.sinceMs, record.untilMs].map((ms) => ms && (ms - START_MS) / 1_000);
+        return `${since} to ${until}: ${toIncident(record).title}`;
+      }),
     events: () =>
       steps.flatMap((step) => (step.kind === 'put' ? step.events.map((it) => `${it.type} ${it.subject}`) : [])),
     /** Keeps up the situation, and returns the open incidents. */
@@ -120,7 +131,6 @@ const createCluster = ({ channel, mutes = [] }: Options = {}) => {
 describe('the cause of an incident', () => {
   const { disk } = HEALTH_CHECKS.DISK_UNHEALTHY.example;
   const hungDisk = buildHealthCheck('DISK_UNHEALTHY', { name: 'n2', disk: { ...disk, isHung: true } });
-  const unusable = (pool: string) => ({ POOL_UNUSABLE: [{ pool, node: 'n0', reason: 'timeout' }] });
   const ownLinks = NAMES.map((host) => ({ networks: ['storage'], fault: 'large-frames', hosts: [host] }) as const);
 
   it.each<[string, Situation, string[]]>([
@@ -170,7 +180,7 @@ describe('the cause of an incident', () => {
     ],
     [
       'a backup destination',
-      { checks: [buildHealthCheck('BACKUP_OFF_SITE_FAILING'), buildHealthCheck('VM_BACKUP_FAILED')] },
+      { checks: [buildHealthCheck('BACKUP_OFF_SITE_FAILING')], published: { VM_BACKUP_FAILED: [{ vm: 'db', reason: '' }] } },
       [`warning ${buildHealthCheck('BACKUP_OFF_SITE_FAILING').title}`],
     ],
     ['a stall without an explanation', { outages: STALLED }, ['critical VM web is stalled.']],
@@ -192,8 +202,9 @@ describe('an incident', () => {
     cluster.run(60, { outages: STALLED, published: STORAGE_LINK });
     const bypass = { STORAGE_BYPASSED: [{ name: 'the link between n1 and n2', hosts: ['n1', 'n2'], disk: null }] };
     expect(cluster.run(300, { published: bypass })).toMatchObject([
-      { severity: 'warning', title: expect.stringMatching(/^The link between n1 and n2 has recovered\./) },
+      { severity: 'warning', title: expect.stringMatching(/ This follows the failure of the link between n1 and n2\.$/) },
     ]);
+    expect(cluster.run(20)).toMatchObject([{ title: 'The link between n1 and n2 has recovered.', isRecovered: true }]);
     expect(cluster.run(20)).toEqual([]);
     expect(cluster.alerts).toEqual([
       'raised critical VM web is stalled.',
@@ -215,12 +226,13 @@ describe('an incident', () => {
 
   it('absorbs an incident that turns out to have the same cause', () => {
     const cluster = createCluster();
-    cluster.run(57, { published: downDisk('n2', 2) });
-    cluster.run(5, { unreachable: ['n1'], published: downDisk('n2', 2) });
+    cluster.run(20, { outages: STALLED });
+    cluster.run(20, { unreachable: ['n1'], outages: STALLED });
     const fault = { networks: ['management', 'storage'], fault: 'down', hosts: ['n1', 'n2'] } as const;
-    cluster.run(60, { unreachable: ['n1'], published: { ...downDisk('n2', 2), NETWORK_LINK_FAILED: [fault] } });
+    cluster.run(60, { unreachable: ['n1'], outages: STALLED, published: { NETWORK_LINK_FAILED: [fault] } });
     expect([...cluster.records.values()].map(({ isMerged }) => isMerged)).toEqual([false, true]);
-    expect(cluster.alerts).toEqual(['raised warning The network link between n1 and n2 is down.']);
+    expect(cluster.history()[0]).toBe('0 to null: The network link between n1 and n2 is down.');
+    expect(cluster.alerts).toHaveLength(1);
   });
 
   it('keeps the VMs that its host has left down when a link of that host fails', () => {
@@ -249,9 +261,9 @@ describe('an incident', () => {
     const cluster = createCluster();
     for (const outages of [[], STALLED, [], STALLED]) {
       cluster.run(20, { published: STORAGE_LINK, outages });
-      cluster.run(10);
+      cluster.run(25);
     }
-    cluster.run(10);
+    cluster.run(120);
     expect(cluster.alerts.map((alert) => alert.split(' ', 2).join(' '))).toEqual([
       'raised warning',
       'worsened critical',
@@ -294,9 +306,135 @@ describe('an incident', () => {
 
   it('is deleted after 200 others have ended', () => {
     const records = [null, ...Array(202).keys()].map(
-      (untilMs) => ({ untilMs, sinceMs: 0, current: {} }) as IncidentRecord,
+      (untilMs) => ({ untilMs, sinceMs: 0, current: {}, scope: {}, checks: [{}] }) as IncidentRecord,
     );
     expect(findExcessIncidents(records).map(({ untilMs }) => untilMs)).toEqual([1, 0]);
+  });
+});
+
+describe('a cause', () => {
+  const balancer = (vms: string[], hosts: string[]) => ({
+    LOAD_BALANCER_UNHEALTHY: [{ name: 'shop', reason: 'All backends are down.', vms, hosts }],
+  });
+
+  it.each<[string, Situation, number]>([
+    ['a load balancer whose backends are stopped', { published: balancer([], []) }, 5],
+    ['a load balancer whose backends on that host failed earlier', { published: balancer(['web'], ['n2']) }, 10],
+    ['a VM on that host that crashed earlier', { outages: [outage('old', 'n2', 'down')] }, 10],
+    ['a disk of that host that failed earlier', { published: downDisk('n2', 2) }, 65],
+  ])('does not explain %s', (_title, problem, seconds) => {
+    const cluster = createCluster();
+    cluster.run(seconds, problem);
+    const [before] = cluster.history();
+    cluster.run(200, { ...deadHost('n2', 'db'), ...problem });
+    cluster.run(60, problem);
+    expect(cluster.history()).toEqual([before, `${seconds - 3} to ${seconds + 200}: Host n2 is down.`]);
+  });
+
+  it.each<[string, Situation, number]>([
+    ['a load balancer whose backend ran on it', { published: balancer(['db'], ['n2']) }, 1],
+    ['a load balancer on other hosts', { published: balancer(['web'], ['n0']) }, 2],
+    ['a VM that waits for the storage', { outages: STALLED }, 1],
+    ['a VM that crashes on another host', { outages: [outage('web', 'n0', 'down')] }, 2],
+    ['a failed backup of its VM', { published: { VM_BACKUP_FAILED: [{ vm: 'db', reason: '' }] } }, 1],
+    ['a failed backup of another VM', { published: { VM_BACKUP_FAILED: [{ vm: 'web', reason: '' }] } }, 2],
+  ])('explains only what depends on it: a dead host and later %s', (_title, problem, count) => {
+    const cluster = createCluster();
+    cluster.run(30, deadHost('n2', 'db'));
+    expect(cluster.run(30, { ...deadHost('n2', 'db'), ...problem })).toHaveLength(count);
+  });
+
+  it('takes only its own items of a check', () => {
+    const cluster = createCluster();
+    const failed = (...vms: string[]) => ({ VM_BACKUP_FAILED: vms.map((vm) => ({ vm, reason: 'timeout' })) });
+    cluster.run(30, { published: failed('web') });
+    const incidents = cluster.run(30, { ...deadHost('n2', 'db'), published: failed('db', 'web') });
+    expect(incidents.map(({ title }) => title)).toEqual(['VM web could not be backed up.', 'Host n2 is down.']);
+  });
+
+  it('is not a disk while a cable is pulled and plugged in', () => {
+    const cluster = createCluster();
+    cluster.run(8, { published: downDisk('n2', 2), outages: STALLED });
+    cluster.run(100, { ...deadHost('n2'), published: downDisk('n2', 2) });
+    cluster.run(10, { published: downDisk('n2', 2) });
+    cluster.run(40);
+    expect(cluster.steps.map((step) => step.kind === 'put' && step.record.current.nextStep.action)).not.toContain('replace-disk');
+    expect(cluster.history()).toEqual(['0 to 118: Host n2 is down.']);
+  });
+
+  it('is a disk that stays down after its host has returned', () => {
+    const cluster = createCluster();
+    cluster.run(100, { ...deadHost('n2'), published: downDisk('n2', 2) });
+    expect(cluster.run(70, { published: downDisk('n2', 2) })).toMatchObject([{ nextStep: { action: 'replace-disk' } }]);
+  });
+
+  it('is the same while a pool runs low, fills up and is freed', () => {
+    const cluster = createCluster();
+    const low = { STORAGE_NEARLY_FULL: HEALTH_CHECKS.STORAGE_NEARLY_FULL.example };
+    cluster.run(900, { published: low });
+    cluster.run(60, { published: { STORAGE_FULL: [{ isReserveReleased: false }], ...unusable('ceph') }, outages: STALLED });
+    cluster.run(20, { published: { ...low, ...unusable('ceph') }, outages: STALLED });
+    expect(cluster.run(60, { published: low })).toMatchObject([{ title: 'Replicated storage is running low on space.' }]);
+    cluster.run(40);
+    expect(cluster.history()).toEqual(['0 to 1040: Replicated storage is full.']);
+  });
+
+  it('gets a new incident after the end of the last one, which never changes', () => {
+    const cluster = createCluster();
+    cluster.run(60, deadHost('n2', 'db'));
+    expect(cluster.run(31)).toEqual([]);
+    const [ended] = structuredClone([...cluster.records.values()]);
+    cluster.run(20, { published: balancer(['db'], ['n2']) });
+    cluster.run(20, deadHost('n2'));
+    expect([...cluster.records.values()][0]).toEqual(ended);
+    expect(cluster.history().at(-1)).toBe('108 to null: Host n2 is down.');
+  });
+
+  it('has one incident for the VMs of a large host', () => {
+    const vms = Array.from({ length: 2_000 }, (_, index) => `vm-${index}`);
+    expect(createCluster().run(5, deadHost('n2', ...vms))).toHaveLength(1);
+  });
+});
+
+describe('an outage of the whole control plane', () => {
+  const gap = (name: string, beganAgoMs: number, state: LeaderGap['state'] = 'alone') => ({
+    name,
+    atMs: 500_000,
+    gap: { beganAgoMs, endedAgoMs: 1_000, state },
+  });
+
+  it('is the time in which no voter of the new quorum had a leader', () => {
+    expect(findDowntime([gap('n0', 400_000), gap('n1', 100_000, 'off')], 3)).toEqual({
+      sinceMs: 400_000,
+      untilMs: 499_000,
+      reason: 'n1 was off',
+    });
+    expect(findDowntime([gap('n0', 400_000), { name: 'n1', atMs: 500_000, gap: null }], 3)).toBeNull();
+    expect(findDowntime([gap('n0', 400_000)], 3)).toBeUndefined();
+  });
+
+  it('is recorded afterward, with the VMs and the host that return late', () => {
+    const cluster = createCluster();
+    const downtime = { sinceMs: START_MS - 170_000, untilMs: START_MS, reason: 'n0, n1 were off' };
+    const open = cluster.run(100, { ...deadHost('n2'), downtime, outages: [outage('web', 'n0', 'down')] });
+    expect(open).toMatchObject([{ title: 'Host n2 is down.', nextStep: { action: 'replace-host' } }]);
+    cluster.run(40, { downtime });
+    expect(cluster.history()).toEqual(['-170 to 100: The control plane was down, because n0, n1 were off.']);
+    expect([...cluster.records.values()].map((record) => toIncident(record).effect)).toEqual([
+      expect.stringMatching(/^For 3 min, the API accepted no changes.* web\.$/),
+    ]);
+  });
+
+  it('is one incident if it comes and goes', () => {
+    const cluster = createCluster();
+    for (let count = 0; count < 6; count += 1) {
+      const sinceMs = cluster.now();
+      cluster.run(30, { unreachable: ['n1', 'n2'] });
+      cluster.run(22, { downtime: { sinceMs, untilMs: cluster.now(), reason: 'the network was down' } });
+    }
+    cluster.run(120);
+    expect(cluster.history()).toEqual(['-3 to 290: The control plane was down, because the network was down.']);
+    expect([...cluster.records.values()][0]?.downtimes).toMatchObject({ count: 6, totalMs: 180_000 });
   });
 });
 
@@ -352,7 +490,7 @@ describe('an alert channel', () => {
     const cluster = createCluster(options);
     cluster.run(20, deadHost('n2'));
     cluster.run(20, deadHost('n2', 'db'));
-    cluster.run(30);
+    cluster.run(31);
     expect(cluster.alerts.map((alert) => alert.split(' ', 2).join(' '))).toEqual(expected);
   });
 

@@ -2,21 +2,25 @@
 import type { ClusterStatus } from '../api/cluster';
 import { isUp, type Member } from '../cluster/member';
 import { findRestartingOperations } from '../health/safety';
-import { type Evidence, QUORUM_KEY } from './causes';
+import { buildRecord, listLostMembers } from './build-record';
+import { hasLasted, isWaitStep } from './describe';
 import type { Diagnosis } from './diagnose';
+import { type Evidence, type Finding, getLastContactMs, toChecks } from './findings';
+import { describePart, QUORUM_KEY } from './parts';
 import {
-  describeRestarts,
+  getSettleMs,
   type IncidentRecord,
   type IncidentStep,
+  isAboutInfrastructure,
+  isRecovered,
   isWithin,
-  SETTLE_MS,
   type StepEvent,
 } from './record';
 
 type Status = Pick<ClusterStatus, 'healthChecks' | 'leaderId' | 'members' | 'servedBy'>;
 
 /** What one replica knows when it plans steps. */
-export type PlanView = {
+export type PlanView = Pick<Evidence, 'published' | 'restarts'> & {
   readonly nowMs: number;
   readonly status: Status;
   /** Whether the local etcd member has a leader, so that writes are possible. */
@@ -24,11 +28,8 @@ export type PlanView = {
   /** How long this replica has been tracking incidents. */
   readonly uptimeMs: number;
   readonly incidents: readonly IncidentRecord[];
-  readonly restarts: Evidence['restarts'];
   /** What Quorate has recently done to a host, or without one to the replicated storage, one sentence each. */
   readonly actions: readonly { readonly atMs: number; readonly text: string; readonly host: string | null }[];
-  /** Returns for how long this replica has had a diagnosis with this key. */
-  readonly getObservedMs: (key: string) => number;
   /** Returns an unused ID. Replicas that have the same records get the same ID for a key. */
   readonly createId: (key: string) => string;
 };
@@ -36,23 +37,16 @@ export type PlanView = {
 const GRACE_MS = 3_000;
 /** A normal election takes less time. */
 const ELECTION_GRACE_MS = 5_000;
-/** A replica that an operation restarts is back within this time. A shorter load peak is not an incident either. */
-const LONG_GRACE_MS = 60_000;
-/** A Ceph daemon that has crashed, has frozen or is restarted on request is also back within that time. */
-const PASSING_CODES = [
-  'REPLICAS_SLOW',
-  'STORAGE_DISK_DOWN',
-  'STORAGE_MONITOR_DOWN',
-  'STORAGE_DEGRADED',
-  'STORAGE_CEPH_WARNING',
-];
+/** A replica that an operation restarts is back within this time. */
+const RESTART_GRACE_MS = 60_000;
+/** Replicas that start together find each other within this time. So does a check find the cause of several symptoms. */
+const SEARCH_MS = 15_000;
 /** The other replicas leave the reporter this much time, unless the problem is their own. */
 const FOLLOWER_DELAY_MS = 10_000;
 /** Keeps two replicas that both consider themselves the reporter from taking an incident back and forth in a loop. */
 const TAKEOVER_MS = 5_000;
-/** A replica that has just started lacks the facts of some checks, so it ends no incident. */
-const WARM_UP_MS = 30_000;
-const MAX = { vms: 500, checks: 20, actions: 4, firstEntries: 10, lastEntries: 30 };
+/** A replica that has just started lacks the facts of some checks, so it does not report that their symptoms are gone. */
+const WARM_UP_MS = { infrastructure: 10_000, other: 30_000 };
 
 /** Returns the replica that tracks the incidents: the leader, or else the first voter that responds. */
 export const chooseReporter = ({ members, leaderId, servedBy }: Status): string => {
@@ -68,161 +62,104 @@ export const isResponsibleFor = ({ by }: IncidentRecord, status: Status): boolea
 
 /** Returns the steps that this replica should record now. */
 export const planSteps = (view: PlanView, diagnoses: readonly Diagnosis[]): IncidentStep[] => {
-  const continuing = new Set(diagnoses.map(({ incidents }) => incidents[0]));
-  const duplicates = new Set(diagnoses.flatMap(({ incidents }) => incidents.slice(1)));
-  const mayEnd = (incident: IncidentRecord): boolean =>
-    incident.untilMs === null &&
-    !continuing.has(incident) &&
-    view.hasLeader &&
-    (duplicates.has(incident)
-      ? chooseReporter(view.status) === view.status.servedBy.name
-      : isResponsibleFor(incident, view.status) && (view.uptimeMs >= WARM_UP_MS || incident.scope.key === QUORUM_KEY));
+  const isReporter = chooseReporter(view.status) === view.status.servedBy.name;
+  const duplicates = isReporter && view.hasLeader ? diagnoses.flatMap(({ incidents }) => incidents.slice(1)) : [];
   return [
-    ...diagnoses.flatMap((diagnosis) => planUpdate(view, diagnosis)),
-    ...view.incidents.filter(mayEnd).map((before) => {
-      const record = { ...before, vms: [], untilMs: Math.round(view.nowMs), isMerged: duplicates.has(before) };
-      return toStep(view, { before, record });
-    }),
+    ...diagnoses
+      .filter((diagnosis) => mayRecord(view, diagnosis, { isReporter, diagnoses }))
+      .flatMap((diagnosis) => planUpdate(view, diagnosis)),
+    ...duplicates.map((before) => toEnd(view, { ...before, isMerged: true }, view.nowMs)),
   ];
 };
 
 const planUpdate = (view: PlanView, diagnosis: Diagnosis): IncidentStep[] => {
-  const { status, nowMs } = view;
   const [before] = diagnosis.incidents;
-  const isReporter = chooseReporter(status) === status.servedBy.name;
-  if (before?.untilMs === null) {
-    const isOwner = before.by === status.servedBy.name;
-    if (!isOwner && (!isReporter || isWithin(TAKEOVER_MS, before.updatedMs, nowMs))) return [];
-  } else if (!(before !== undefined && isReporter) && !mayOpen(view, diagnosis, isReporter)) return [];
-  const step = toStep(view, { before, record: buildRecord(view, diagnosis), checks: diagnosis.checks });
+  if (before !== undefined && isRecovered(before) && diagnosis.findings.length === 0 && !diagnosis.downtime) {
+    const recoveredAtMs = Math.max(before.sinceMs, ...Object.values(before.parts ?? {}).map((atMs) => atMs ?? 0));
+    return isWithin(getSettleMs(before), recoveredAtMs, view.nowMs) ? [] : [toEnd(view, before, recoveredAtMs)];
+  }
+  const step = toStep(view, { before, record: buildRecord(view, diagnosis) });
   return before !== undefined && toComparable(before) === toComparable(step.record) ? [] : [step];
 };
 
+const toEnd = (view: PlanView, before: IncidentRecord, untilMs: number): IncidentStep =>
+  toStep(view, { before, record: { ...before, vms: [], checks: [], untilMs: Math.round(untilMs) } });
+
 /** The details of a check can change all the time, and are not worth a write. */
-const toComparable = ({ by, current, checks, vms, restarts, actions, lostMembers, untilMs }: IncidentRecord): string =>
-  JSON.stringify([
-    [by, untilMs, current.severity, current.title, current.effect, current.nextStep.action, current.nextStep.target],
+const toComparable = (record: IncidentRecord): string => {
+  const { by, current, checks, vms, restarts, actions, lostMembers, parts = {}, downtimes, scope } = record;
+  const failing = Object.keys(parts).filter((part) => parts[part] === null);
+  return JSON.stringify([
+    [by, scope.key, current.severity, current.title, current.effect, current.nextStep.action, current.nextStep.target],
     [checks.map(({ code, subject }) => [code, subject]), vms, restarts.length, actions, lostMembers],
+    [failing.sort(), downtimes, isWaitStep(current.nextStep)],
   ]);
-
-const mayOpen = (view: PlanView, diagnosis: Diagnosis, isReporter: boolean): boolean => {
-  const { scope, checks } = diagnosis;
-  const { nowMs, status } = view;
-  const observedMs = view.getObservedMs(scope.key);
-  const graceMs = getGraceMs(view, diagnosis);
-  if (isReporter || scope.key === QUORUM_KEY) return observedMs >= graceMs;
-  // The reporter has ended an incident with this check, and this replica's facts may be older than that.
-  const isOutdated = view.incidents.some(
-    (incident) =>
-      incident.untilMs !== null &&
-      incident.untilMs > nowMs - observedMs &&
-      isWithin(LONG_GRACE_MS, incident.untilMs, nowMs) &&
-      incident.checks.some(({ code, subject }) => code === checks[0]?.code && subject === checks[0].subject),
-  );
-  const delayMs = checks[0]?.subject === status.servedBy.name ? GRACE_MS : FOLLOWER_DELAY_MS;
-  return !isOutdated && observedMs >= graceMs + delayMs;
 };
 
-const getGraceMs = ({ status, hasLeader }: PlanView, { scope, description, checks, vms }: Diagnosis): number => {
-  const { code } = description;
-  if (!hasLeader && scope.key !== QUORUM_KEY) return ELECTION_GRACE_MS;
-  if (vms.length > 0) return code === 'HOST_DOWN' ? 0 : GRACE_MS;
-  if (description.severity === 'warning' && PASSING_CODES.includes(code)) return LONG_GRACE_MS;
-  // A host that joins or returns starts its agent last.
-  if (code === 'NODE_NOT_READY') return SETTLE_MS;
-  if (scope.key !== QUORUM_KEY && description.cause.kind !== 'host') return GRACE_MS;
-  if (findRestartingOperations(status.healthChecks).length > 0) return LONG_GRACE_MS;
-  const lost = listLostMembers(status, checks);
-  // Replicas that start together need time to find each other. Other members are unreachable after three seconds.
-  if (lost.some(({ lastContactAt }) => lastContactAt === null)) return SETTLE_MS;
+type Others = { readonly isReporter: boolean; readonly diagnoses: readonly Diagnosis[] };
+
+const mayRecord = (view: PlanView, diagnosis: Diagnosis, others: Others): boolean => {
+  const { status, nowMs, hasLeader, uptimeMs } = view;
+  const [before] = diagnosis.incidents;
+  // A replica that has reported the lost quorum itself gets the time to write its more detailed record.
+  if (before === undefined && diagnosis.downtime !== undefined)
+    return others.isReporter && hasLeader && nowMs - diagnosis.downtime.untilMs >= GRACE_MS;
+  if (before === undefined) return mayOpen(view, diagnosis, others);
+  if (diagnosis.findings.length > 0 || diagnosis.downtime !== undefined)
+    return before.by === status.servedBy.name || (others.isReporter && !isWithin(TAKEOVER_MS, before.updatedMs, nowMs));
+  const warmUpMs = isAboutInfrastructure(before) ? WARM_UP_MS.infrastructure : WARM_UP_MS.other;
+  return hasLeader && isResponsibleFor(before, status) && uptimeMs >= warmUpMs;
+};
+
+const mayOpen = (view: PlanView, diagnosis: Diagnosis, { isReporter, diagnoses }: Others): boolean => {
+  const { nowMs, status, incidents } = view;
+  const self = status.servedBy.name;
+  const head = diagnosis.findings.find((finding) => hasLasted(finding, nowMs));
+  if (head === undefined) return false;
+  const observedMs = nowMs - head.sinceMs;
+  const graceMs = Math.max(head.graceMs, getGraceMs(view, diagnosis, head));
+  if (head.key === QUORUM_KEY) return observedMs >= graceMs;
+  if (observedMs < SEARCH_MS && diagnoses.some((other) => maySoonExplain(other, head, nowMs))) return false;
+  if (isReporter) return observedMs >= graceMs;
+  const isOwn = 'check' in head && head.check.subject === self;
+  // What a replica sees of the others is outdated while it has a fault itself, or if the reporter has seen a recovery.
+  const isOutdated = incidents.some(({ parts = {}, untilMs, scope }) => {
+    const recoveredAtMs = parts[head.part] ?? Number.NEGATIVE_INFINITY;
+    const isAboutSelf = !isOwn && untilMs === null && scope.hosts.includes(self) && observedMs < RESTART_GRACE_MS;
+    return isAboutSelf || (recoveredAtMs > head.sinceMs && isWithin(RESTART_GRACE_MS, recoveredAtMs, nowMs));
+  });
+  return !isOutdated && observedMs >= graceMs + (isOwn ? GRACE_MS : FOLLOWER_DELAY_MS);
+};
+
+/** Returns true if the finding and a new fault are both only symptoms so far, and may turn out to have one cause. */
+const maySoonExplain = ({ findings, incidents: [incident] }: Diagnosis, head: Finding, nowMs: number): boolean => {
+  const [best] = findings;
+  const isSymptom = ({ isDirect, needs, part }: Finding): boolean =>
+    !isDirect && (needs.length > 0 || describePart(part).isInfrastructure);
+  if (best === undefined || findings.includes(head) || !isSymptom(best) || !isSymptom(head)) return false;
+  return (incident !== undefined || best.rank < head.rank) && nowMs - (incident?.sinceMs ?? best.sinceMs) < 2 * SEARCH_MS;
+};
+
+const getGraceMs = ({ status, hasLeader }: PlanView, { findings }: Diagnosis, head: Finding): number => {
+  if (!hasLeader && head.key !== QUORUM_KEY) return ELECTION_GRACE_MS;
+  const isAboutReplicas = head.key === QUORUM_KEY || head.cause.kind === 'host';
+  if (!isAboutReplicas || findings.some(({ outage }) => outage !== undefined)) return 0;
+  if (findRestartingOperations(status.healthChecks).length > 0) return RESTART_GRACE_MS;
+  const lost = listLostMembers(status, toChecks(findings));
+  // Other members are unreachable after three seconds.
+  if (lost.some(({ lastContactAt }) => lastContactAt === null)) return SEARCH_MS;
   return lost.some(({ isSelf }) => isSelf) ? GRACE_MS : 0;
-};
-
-const listLostMembers = ({ members }: Status, checks: Diagnosis['checks']): Member[] =>
-  members.filter(({ name }) => checks.some(({ code, subject }) => code === 'MEMBER_UNREACHABLE' && subject === name));
-
-const getLastContactMs = ({ lastContactAt, isSelf }: Member): number | null =>
-  lastContactAt === null || isSelf ? null : Date.parse(lastContactAt);
-
-const buildRecord = (view: PlanView, diagnosis: Diagnosis): IncidentRecord => {
-  const { scope, description: current, isRecovering, checks, incidents } = diagnosis;
-  const [before] = incidents;
-  const nowMs = Math.round(view.nowMs);
-  // A quorum is lost with the last of the members.
-  const contacts = listLostMembers(view.status, checks).flatMap((member) => getLastContactMs(member) ?? []);
-  const observedSinceMs = contacts.length > 0 ? Math.max(...contacts) : nowMs - view.getObservedMs(scope.key);
-  const sinceMs = Math.round(before?.sinceMs ?? observedSinceMs);
-
-  const isAffected = ({ vm, from }: PlanView['restarts'][number]): boolean =>
-    scope.hosts.includes(from) || incidents.some(({ vms }) => vms.some(({ name }) => name === vm));
-  const restarts = view.restarts
-    .filter((restart) => restart.atMs >= sinceMs && isAffected(restart))
-    .filter(({ vm }) => !before?.restarts.some((restart) => restart.vm === vm))
-    .map(({ vm, node, atMs }) => ({ vm, node, afterMs: Math.round(atMs - sinceMs) }))
-    .slice(0, MAX.vms - (before?.restarts.length ?? 0));
-  // A frozen daemon can be restarted before Ceph's state shows the problem.
-  const actions = view.actions
-    .filter(({ host }) => (host === null ? scope.areas.includes('storage') : scope.hosts.includes(host)))
-    .filter(({ atMs }) => atMs >= sinceMs - SETTLE_MS)
-    .map(({ text }) => text);
-  // A repeated action moves to the end, because the last sentence must describe the present.
-  const allActions = [...(before?.actions ?? []), ...actions]
-    .filter((text, index, all) => all.lastIndexOf(text) === index)
-    .slice(-MAX.actions);
-  const changes = [
-    ...(current.title === before?.current.title ? [] : [current.title]),
-    ...allActions.slice(allActions.indexOf(before?.actions.at(-1) ?? '') + 1),
-    ...describeRestarts(restarts),
-    ...(current.effect === before?.current.effect ? [] : [current.effect]),
-  ];
-  const timeline = [
-    ...(before?.timeline ?? []),
-    ...(changes.length > 0 ? [{ atMs: nowMs, text: changes.join(' ') }] : []),
-  ];
-  timeline.splice(MAX.firstEntries, Math.max(0, timeline.length - MAX.firstEntries - MAX.lastEntries));
-
-  return {
-    v: 1,
-    id: before?.id ?? view.createId(scope.key),
-    revision: 1,
-    by: view.status.servedBy.name,
-    scope,
-    current,
-    isRecovering,
-    summary: summarize(diagnosis),
-    vms: diagnosis.vms.slice(0, MAX.vms).map(({ vm: name, state }) => ({ name, state })),
-    checks: checks.slice(0, MAX.checks),
-    restarts: [...(before?.restarts ?? []), ...restarts],
-    actions: allActions,
-    lostMembers: before?.lostMembers ?? [],
-    timeline,
-    sinceMs,
-    openedMs: before?.openedMs ?? nowMs,
-    updatedMs: nowMs,
-    untilMs: null,
-    isMerged: false,
-    notified: before?.notified ?? {},
-  };
-};
-
-const summarize = ({ description, rank, vms, isRecovering, incidents }: Diagnosis): IncidentRecord['summary'] => {
-  const current = { ...description, rank, vmCount: vms.length };
-  const before = incidents[0]?.summary ?? current;
-  const best = !isRecovering && rank <= before.rank ? current : before;
-  const isWorse = vms.length > before.vmCount || (vms.length === before.vmCount && best === current);
-  const { effect, vmCount } = isWorse ? current : before;
-  return { ...best, effect, vmCount, severity: before.severity === 'critical' ? 'critical' : current.severity };
 };
 
 type Change = {
   readonly before: IncidentRecord | undefined;
   readonly record: IncidentRecord;
-  readonly checks?: Diagnosis['checks'];
 };
 
 /** Completes the record, and adds the events for the members and the quorum that were lost or have returned. */
-const toStep = (view: PlanView, { before, record, checks = [] }: Change): IncidentStep & { kind: 'put' } => {
+const toStep = (view: PlanView, { before, record }: Change): IncidentStep & { kind: 'put' } => {
   const { status, incidents } = view;
+  const { checks } = record;
   const atMs = Math.round(view.nowMs);
   const detail = `Resolved after ${Math.max(1, Math.round((atMs - record.sinceMs) / 1_000))} s`;
   const tracked = status.members.filter(({ name, role }) => role !== 'learner' && record.lostMembers.includes(name));
@@ -233,7 +170,7 @@ const toStep = (view: PlanView, { before, record, checks = [] }: Change): Incide
   );
   const events: StepEvent[] = [
     ...lost
-      .filter((member) => !isTrackedAt(member, getLastContactMs(member) ?? atMs - SETTLE_MS))
+      .filter((member) => !isTrackedAt(member, getLastContactMs(member) ?? atMs - SEARCH_MS))
       .map((member) => ({
         type: 'member.lost' as const,
         subject: member.name,
@@ -244,15 +181,17 @@ const toStep = (view: PlanView, { before, record, checks = [] }: Change): Incide
     ...tracked.filter(isUp).map(({ name }) => ({ type: 'member.returned' as const, subject: name, detail, atMs })),
   ];
   const isQuorumLost = (incident?: IncidentRecord): boolean =>
-    incident?.scope.key === QUORUM_KEY && incident.untilMs === null && !incident.isRecovering;
-  if (isQuorumLost(record) && !isQuorumLost(before))
+    incident?.checks.some(({ code }) => code === 'NO_QUORUM') === true;
+  const { downtimes } = record;
+  const isFoundLater = before === undefined && downtimes !== undefined;
+  if (isFoundLater || (isQuorumLost(record) && !isQuorumLost(before)))
     events.push({
       type: 'quorum.lost',
       subject: 'cluster',
-      detail: checks[0]?.evidence ?? '',
+      detail: isFoundLater ? downtimes.reason : (checks[0]?.evidence ?? ''),
       atMs: before ? atMs : record.sinceMs,
     });
-  if (isQuorumLost(before) && !isQuorumLost(record))
+  if (isFoundLater || (isQuorumLost(before) && !isQuorumLost(record)))
     events.push({ type: 'quorum.regained', subject: 'cluster', detail, atMs });
   const lostMembers = [...tracked.filter((member) => !isUp(member)), ...lost].map(({ name }) => name).sort();
   const revision = (before?.revision ?? 0) + 1;

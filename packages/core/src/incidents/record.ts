@@ -8,9 +8,13 @@ import type { EventType } from '../events/event';
 import { formatList } from '../health/format-list';
 import { HealthCheckSchema } from '../health/health-check';
 import { formatElapsed } from '../text/format';
+import { DowntimesSchema, describeDowntimes } from './downtime';
+import { describePart } from './parts';
 
-/** An incident that returns within this time continues, so its end is not reported earlier. */
-export const SETTLE_MS = 15_000;
+/** How long an incident stays open without a symptom, because an ended incident never changes. */
+const SETTLE_MS = { infrastructure: 30_000, other: 5_000, recurring: 120_000 };
+/** A cause that returns within this time, while its effects remain, continues its incident. */
+export const RELAPSE_MS = 600_000;
 const MAX_ENDED_INCIDENTS = 200;
 
 const DescriptionSchema = IncidentSchema.pick({
@@ -23,14 +27,15 @@ const DescriptionSchema = IncidentSchema.pick({
 }).extend({ nextStep: NextStepSchema });
 export type Description = z.infer<typeof DescriptionSchema>;
 
-/** Identifies a cause, and says which symptoms it explains. See `causes.ts`. */
+/** Identifies the cause. `areas` and `pools` are empty, but a replica of 0.6.0 cannot read a record without them. */
 const ScopeSchema = z.object({
   key: z.string(),
+  part: z.string().optional(),
   areas: z.array(z.string()),
+  /** The hosts whose hardware or services have failed. */
   hosts: z.array(z.string()),
   pools: z.array(z.string()),
 });
-export type Scope = z.infer<typeof ScopeSchema>;
 
 // @stored etcd/alerts/incident-log
 export const IncidentRecordSchema = z.object({
@@ -44,6 +49,11 @@ export const IncidentRecordSchema = z.object({
   current: DescriptionSchema,
   /** True if the cause is gone, and only its effects remain. */
   isRecovering: z.boolean(),
+  /** The [parts](./parts.ts) that have failed, each with the time of its recovery, or null while it fails. */
+  parts: z.record(z.string(), z.number().nullable()).optional(),
+  /** True if the symptoms have ended and returned. */
+  isRecurring: z.boolean().optional(),
+  downtimes: DowntimesSchema.optional(),
   /** Describes the incident after its end, with the best diagnosis and the worst effect. */
   summary: DescriptionSchema.extend({ rank: z.number(), vmCount: z.number() }),
   vms: IncidentSchema.shape.vms,
@@ -88,7 +98,7 @@ export type IncidentStep = { readonly id: string } & (
 export const applyStep = (before: IncidentRecord | undefined, step: IncidentStep): IncidentRecord | null => {
   if (step.kind === 'put') {
     const isNext = (before?.revision ?? 0) === step.record.revision - 1 && before?.by === step.formerOwner;
-    return isNext ? { ...step.record, notified: before?.notified ?? {} } : null;
+    return isNext && before?.untilMs == null ? { ...step.record, notified: before?.notified ?? {} } : null;
   }
   if (before === undefined) return null;
   const sent = getNotified(before, step.channel);
@@ -103,10 +113,25 @@ export const getNotified = ({ notified }: IncidentRecord, channel: string): Noti
 /** Returns true if `atMs` is less than `ms` away. A time in the far future comes from a wrong clock. */
 export const isWithin = (ms: number, atMs: number, nowMs: number): boolean => Math.abs(nowMs - atMs) < ms;
 
-/** Sorts the open incidents first, critical and new ones at the top, and then the others by their end. */
+/** Returns true for an open incident of which no symptom remains. */
+export const isRecovered = ({ untilMs, checks }: IncidentRecord): boolean => untilMs === null && checks.length === 0;
+
+/** Returns true if the cause is a failure of a host, a link, storage or the whole control plane. */
+export const isAboutInfrastructure = ({ scope }: Pick<IncidentRecord, 'scope'>): boolean =>
+  describePart(scope.part ?? '').isInfrastructure;
+
+export const getSettleMs = (record: Pick<IncidentRecord, 'scope' | 'isRecurring'>): number => {
+  if (record.isRecurring) return SETTLE_MS.recurring;
+  return isAboutInfrastructure(record) ? SETTLE_MS.infrastructure : SETTLE_MS.other;
+};
+
+/** Sorts the open incidents first, by their urgency and then the newest at the top, and the others by their end. */
 export const sortIncidents = (records: Iterable<IncidentRecord>): IncidentRecord[] => {
-  const getGroup = ({ untilMs, current }: IncidentRecord): number =>
-    untilMs === null ? Number(current.severity !== 'critical') : 2;
+  const getGroup = (record: IncidentRecord): number => {
+    if (record.untilMs !== null) return 5;
+    if (isRecovered(record)) return 4;
+    return (record.current.severity === 'critical' ? 0 : 2) + Number(!isAboutInfrastructure(record));
+  };
   return [...records].sort((a, b) => getGroup(a) - getGroup(b) || (b.untilMs ?? b.sinceMs) - (a.untilMs ?? a.sinceMs));
 };
 
@@ -125,11 +150,23 @@ export const describeRestarts = (restarts: IncidentRecord['restarts']): string[]
   return [`${restarts.length} VMs restarted within ${time}: ${formatList(restarts.map(({ vm }) => vm))}.`];
 };
 
+/** What a replica sees during an outage of the control plane is less certain than what the voters find out afterward. */
+const summarize = ({ summary, downtimes }: IncidentRecord): Description => {
+  if (downtimes === undefined) return summary;
+  const { title, effect } = describeDowntimes(downtimes);
+  const isPlanned = summary.code === 'HOST_CLUSTER_SHUTDOWN';
+  return {
+    ...summary,
+    title: isPlanned ? 'The cluster was shut down.' : title,
+    effect: summary.vmCount > 0 ? `${effect} ${summary.effect}` : effect,
+  };
+};
+
 /** Converts a record for the API. */
 export const toIncident = (record: IncidentRecord): Incident => {
   const { id, vms, restarts, actions, sinceMs, untilMs } = record;
   const { severity, cause, code, subject, title, effect, nextStep } =
-    untilMs === null ? record.current : record.summary;
+    untilMs === null ? record.current : summarize(record);
   return {
     id,
     severity,
@@ -141,6 +178,7 @@ export const toIncident = (record: IncidentRecord): Incident => {
     response: [...describeRestarts(restarts), ...actions].join(' '),
     nextStep,
     vms,
+    ...(isRecovered(record) && { isRecovered: true }),
     since: new Date(sinceMs).toISOString(),
     until: untilMs === null ? null : new Date(untilMs).toISOString(),
   };
@@ -148,7 +186,8 @@ export const toIncident = (record: IncidentRecord): Incident => {
 
 export const toTimeline = ({ timeline, untilMs, isMerged }: IncidentRecord): IncidentDetails['timeline'] => {
   const text = isMerged ? 'Another incident has the same cause, and continues.' : 'The incident ended.';
-  return [...timeline, ...(untilMs === null ? [] : [{ atMs: untilMs, text }])].map((entry) => ({
+  const end = untilMs === null ? [] : [{ atMs: Math.max(untilMs, timeline.at(-1)?.atMs ?? 0), text }];
+  return [...timeline, ...end].map((entry) => ({
     at: new Date(entry.atMs).toISOString(),
     text: entry.text,
   }));

@@ -14,6 +14,7 @@
  * - `POST /v1/replica/hand-over` asks the leader to transfer leadership. Only voters may call it.
  */
 import * as z from 'zod';
+import { LeaderGapSchema } from '../incidents/downtime';
 import { DefragmentResultSchema, ReclaimStatusSchema } from '../cluster/defragmentation';
 import { DiskSchema } from '../cluster/disk';
 import { EtcdDataSchema } from '../cluster/etcd-change';
@@ -172,6 +173,8 @@ export const ReplicaStatusSchema = z.object({
   etcdData: EtcdDataSchema.nullable(),
   /** `isServing` is true if the replica has finished starting and accepts credentials. */
   programs: z.object({ isServing: z.boolean() }),
+  /** The latest time in which the replica had no leader, or null if there was none. A replica of 0.6.0 omits it. */
+  leaderGap: LeaderGapSchema.nullable().optional(),
   /** The host's wall clock, in ISO 8601. */
   time: z.string(),
   /** The cluster time that the replica uses. Null until it has compared its clock with a majority. */

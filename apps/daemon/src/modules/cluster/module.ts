@@ -84,6 +84,7 @@ export const openClusterModule = (context: ClusterContext, deps: ClusterDeps) =>
       disks: context.disks.now,
       etcdData: () => etcdData(databaseFilePath(paths.etcdDataDir)),
       getEtcdFailure: () => getCrashLoopError(keeperState()),
+      leaderGap: context.observer.leaderGap,
       links: context.sampler.links,
       programs: () => ({ isServing: upgrades.isServing() }),
       reclaim: maintenance.reportedState,

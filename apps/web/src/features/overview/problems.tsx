@@ -28,18 +28,18 @@ export const Problems = () => {
   const evidence = healthChecks.filter(({ severity }) => severity !== 'info');
   // Without quorum, the status line explains the cause, and the verdict its effect on VMs.
   const shown = quorum.hasQuorum ? incidents : [];
+  const isQuiet = shown.every(({ isRecovered }) => isRecovered);
   return (
     <>
-      {shown.length === 0 ? (
-        <SafetyVerdictBanner />
-      ) : (
+      {isQuiet && <SafetyVerdictBanner />}
+      {shown.length > 0 && (
         <section aria-label="Open incidents" className="flex flex-col gap-2">
           {shown.map((incident) => (
             <IncidentCard key={incident.id} incident={incident} isBrief />
           ))}
         </section>
       )}
-      {evidence.length > 0 && shown.length === 0 && (
+      {evidence.length > 0 && isQuiet && (
         <details className="rounded-xl border border-line">
           <summary className="rounded-xl px-4 py-2 text-soft select-none">
             Failing health checks: {evidence.length}

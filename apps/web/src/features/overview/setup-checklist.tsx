@@ -31,7 +31,7 @@ export const SetupChecklist = () => {
   useEffect(() => {
     if (isComplete) hiddenPreference.write(clusterId);
   }, [isComplete, clusterId]);
-  const hasFault = incidents.length > 0 || report?.hosts.some(({ isDown }) => isDown);
+  const hasFault = incidents.some(({ isRecovered }) => !isRecovered) || report?.hosts.some(({ isDown }) => isDown);
   if (!report?.setup || isHidden || isComplete || hasFault) return null;
   const steps = listSteps(report.setup);
   const hide = (

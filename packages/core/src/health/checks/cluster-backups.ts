@@ -1,5 +1,6 @@
 // The health checks about cluster backups and the recovery kit.
 
+import { OBJECT_STORE, toPart, toSymptom } from '../../incidents/parts';
 import type { LifecycleProblem } from '../../cluster-backups/snapshots/bucket-lifecycle';
 import { MISSING_LOCK_REASONS, type ObjectLockStatus } from '../../cluster-backups/snapshots/object-lock-status';
 import type { Retention, RetentionTier } from '../../cluster-backups/snapshots/retention';
@@ -14,6 +15,8 @@ import { formatTimeAgo } from '../format-time';
 import type { HealthView } from '../health-view';
 
 type LockFacts = Pick<ObjectLockStatus, 'missing' | 'reduced' | 'isBehind' | 'lockedUntil' | 'error'>;
+
+const CLUSTER_BACKUPS = toPart('destination', 'cluster backups');
 
 const LIFECYCLE_PROBLEMS = {
   expires: {
@@ -83,6 +86,10 @@ export const clusterBackupChecks = {
     action: 'show-cluster-backups',
     example: { name: 'quorate-1', message: 'm', failuresInRow: 1, agoMs: 1 },
     find: ({ backups, nowMs }) => backups.failing.map((failure) => withAge(failure, nowMs)),
+    about: ({ subject }) => ({
+      part: CLUSTER_BACKUPS,
+      needs: [toPart('quorum'), ...(subject ? [toPart('replica', subject), toPart('disk-space', subject)] : [])],
+    }),
     describe: ({ name, hint, ...failure }) => ({
       severity: 'warning',
       title: `Cluster backups are failing on ${name}.`,
@@ -102,6 +109,7 @@ export const clusterBackupChecks = {
       const age = findStaleBackup(backups, nowMs);
       return age !== null || backups.gone.length > 0 ? [{ age, gone: backups.gone }] : [];
     },
+    about: () => toSymptom('latest-backup', null, CLUSTER_BACKUPS, OBJECT_STORE, toPart('quorum')),
     describe: ({ age, gone }) => ({
       severity: 'warning',
       title: `No ${age?.ageMs === null ? '' : 'recent '}verified cluster backup is available.`,
@@ -200,6 +208,7 @@ export const clusterBackupChecks = {
           : advice`Run ${step('show-cluster-backups')}. If the object store has no backup yet, run ${step('back-up-cluster')}.`;
       return [...uploads, { name: null, place, reason, hint }];
     },
+    about: ({ subject }) => ({ part: OBJECT_STORE, needs: [toPart('quorum'), toPart('network', subject)] }),
     describe: ({ name, place, reason, hint }) => ({
       severity: 'warning',
       title:
@@ -231,6 +240,7 @@ export const clusterBackupChecks = {
       error: null,
     },
     find: ({ backups: { objectLock } }) => (objectLock && listLockProblems(objectLock).length > 0 ? [objectLock] : []),
+    about: () => toSymptom('object-lock', null, OBJECT_STORE),
     describe: (status) => {
       const problems = listLockProblems(status);
       return {

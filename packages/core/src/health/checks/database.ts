@@ -1,5 +1,6 @@
 // The health checks about the etcd database, and the disks and files of the replicas.
 
+import { toPart, toSymptom } from '../../incidents/parts';
 import { type Disk, evaluateDisk } from '../../cluster/disk';
 import { advice, shellCommand, step } from '../../steps/advice';
 import { formatBytes, pluralize } from '../../text/format';
@@ -87,6 +88,8 @@ export const databaseChecks = {
       },
     },
     find: ({ disks }) => disks.filter(({ disk }) => disk.isHung || evaluateDisk(disk) !== 'fine'),
+    // The disk of the backups, and a disk that still has space, do not stop the host.
+    about: ({ subject, severity }) => ({ part: toPart(severity === 'critical' ? 'system-disk' : 'disk-space', subject), isDirect: true }),
     describe: ({ name, disk }) => {
       if (disk.isHung) return describeHungDisk(name, disk);
       const { use, path, freeBytes, totalBytes, freeFiles, fullInMs } = disk;
@@ -119,6 +122,7 @@ export const databaseChecks = {
       majority: ['quorate-0', 'quorate-2'],
     },
     find: (view) => [...findAlarm(view, 'CORRUPT'), ...view.corrupt],
+    about: ({ subject }) => (subject ? { part: toPart('replica', subject), isDirect: true } : toSymptom('corruption', null)),
     describe: (facts) => {
       if ('message' in facts)
         return {
@@ -148,6 +152,7 @@ export const databaseChecks = {
     guide: 'guides/key-value-store#troubleshoot-files',
     example: { name: 'quorate-1', files: [{ file: 'debian.iso', reason: 'w' }] },
     find: (view) => (view.missingFiles?.length ? [{ name: selfName(view), files: view.missingFiles }] : []),
+    about: ({ subject }) => toSymptom('files', subject, toPart('voters')),
     describe: ({ name, files }) => ({
       severity: 'warning',
       title: `${name} cannot replicate ${files.length === 1 ? 'a file' : `${files.length} files`}.`,

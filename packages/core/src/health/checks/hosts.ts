@@ -1,5 +1,6 @@
 // The health checks about hosts that do not respond, and about their hardware and operating systems.
 
+import { toPart, toSymptom } from '../../incidents/parts';
 import { isUp } from '../../cluster/member';
 import { advice, step, type Wording } from '../../steps/advice';
 import { formatTime, pluralize } from '../../text/format';
@@ -27,6 +28,16 @@ export const hostChecks = {
     action: 'list-hosts',
     example: { name: 'host-4', since: '2026-06-06T03:15:00.000Z', vms: [{ name: 'db', ha: false }] },
     find: (view) => [...findSilentNodes(view).filter(({ isHostDown }) => isHostDown), ...findSilentReplicas(view)],
+    about: ({ subject }) => ({
+      part: toPart('host', subject),
+      isDirect: true,
+      graceMs: 0,
+      title: `Host ${subject} is down.`,
+      nextStep: {
+        text: `Check the power and the network of ${subject}. If the host cannot be repaired, replace it.`,
+        action: 'replace-host',
+      },
+    }),
     describe: (host) => {
       const { name, vms } = host;
       const downVms = `${pluralize(vms.length, 'VM is', 'VMs are')} down: ${formatList(listVms(host))}.`;
@@ -45,6 +56,8 @@ export const hostChecks = {
     action: 'list-hosts',
     example: { name: 'host-4', since: '2026-06-06T03:15:00.000Z', vms: [] },
     find: (view) => findSilentNodes(view).filter(({ isHostDown }) => !isHostDown),
+    // A host that joins or returns starts its agent last.
+    about: ({ subject, severity }) => ({ part: toPart('node', subject), ...(severity === 'warning' && { graceMs: 15_000 }) }),
     describe: (host) => ({
       severity: host.vms.length > 0 ? 'critical' : 'warning',
       title: `Host ${host.name} is not ready.`,
@@ -58,6 +71,7 @@ export const hostChecks = {
     guide: 'guides/hosts#if-an-operation-fails',
     action: 'list-hosts',
     example: [{ host: 'host-4', step: 'installing updates', reason: 'apt failed to install the updates' }],
+    aboutItem: ({ host }) => toSymptom('operation', host, toPart('node', host)),
     describe: (hosts) => ({
       severity: 'warning',
       title: `The maintenance, reboot or update of ${nameHosts(hosts)} has stopped.`,
@@ -118,6 +132,7 @@ export const hostChecks = {
     {
       guide: 'guides/host-disks#mount-an-nfs-export',
       example: [{ host: 'host-4', pool: 'nas', source: 'nas:/srv/vms' }],
+    aboutItem: ({ host, pool }) => toSymptom('mount', `${pool}/${host}`, toPart('pool', pool, host), toPart('node', host)),
       describe: (mounts) => ({
         severity: 'warning',
         title: `An NFS storage pool is missing on ${nameHosts(mounts)}.`,
@@ -131,6 +146,7 @@ export const hostChecks = {
     guide: 'guides/cluster-shutdown#shut-down-the-cluster',
     action: 'list-hosts',
     example: [{ requestedBy: 'ada', isEmergency: false }],
+    about: () => ({ part: toPart('shutdown'), isDirect: true }),
     describe: (shutdowns) => ({
       severity: 'critical',
       title: 'The cluster is shutting down.',
@@ -146,6 +162,7 @@ export const hostChecks = {
     guide: 'guides/replace-a-host#continue-or-cancel',
     action: 'list-hosts',
     example: [{ host: 'host-4', reason: 'waiting for the new host to join' }],
+    aboutItem: ({ host }) => toSymptom('replacement', host, toPart('node', host)),
     describe: (hosts) => ({
       severity: 'warning',
       title: `The replacement of ${nameHosts(hosts)} is not finished.`,
@@ -158,6 +175,7 @@ export const hostChecks = {
     guide: 'guides/hosts#the-host-service',
     action: 'list-hosts',
     example: [{ host: 'host-4', reason: 'the host service does not respond' }],
+    aboutItem: ({ host }) => toSymptom('host-service', host, toPart('node', host)),
     describe: (hosts) => ({
       severity: 'warning',
       title: `The host service does not work on ${nameHosts(hosts)}.`,
@@ -183,6 +201,7 @@ export const hostChecks = {
     guide: 'guides/host-networking#health-check',
     action: 'list-hosts',
     example: [{ host: 'host-4', reason: 'eno2, a port of bond0, has no link' }],
+    aboutItem: ({ host }) => toSymptom('interfaces', host, toPart('network', host)),
     describe: (hosts) => ({
       severity: 'warning',
       title: `The network of ${nameHosts(hosts)} is degraded.`,

@@ -1,5 +1,6 @@
 // The health checks about jobs and schedules.
 
+import { toPart, toSymptom } from '../../incidents/parts';
 import { type BoundWork, describeBoundWork } from '../../jobs/waits-for';
 import { advice, joinAdvice, step, type Wording } from '../../steps/advice';
 import { formatBytes, pluralize } from '../../text/format';
@@ -36,6 +37,7 @@ export const jobChecks = {
     example: { replica: 'quorate-1', schedules: ['nightly'], waitingJobs: 0 },
     find: ({ boundWork, members }) =>
       boundWork.filter(({ kind, replica }) => kind !== undefined || !members.some(({ name }) => name === replica)),
+    about: ({ subject }) => toSymptom('workers', subject, toPart('quorum')),
     describe: ({ replica, kind, schedules, waitingJobs, mismatch }) => ({
       severity: 'warning',
       evidence: `${describeBoundWork({ schedules, waitingJobs })}${describeMismatch(mismatch)}`,

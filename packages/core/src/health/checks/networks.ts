@@ -1,5 +1,6 @@
 // The health checks about overlay networks and load balancers.
 
+import { type Placement, toPart, toSymptom } from '../../incidents/parts';
 import type { NetworkFault } from '../../nodes/network-faults';
 import { advice, joinAdvice, step } from '../../steps/advice';
 import { pluralize } from '../../text/format';
@@ -15,6 +16,9 @@ type FailedPath = {
 };
 
 type NodeProblem = { readonly node: string; readonly reason: string };
+
+/** `vms` are the backends that should run, and `hosts` are their hosts and those that do not serve the load balancer. */
+type UnhealthyBalancer = Readonly<Record<'name' | 'reason', string> & Partial<Record<'vms' | 'hosts', readonly string[]>>>;
 
 const PATH_REMEDIES = {
   unreachable:
@@ -39,6 +43,7 @@ export const networkChecks = {
     guide: 'guides/vm-networking#health-checks',
     action: 'list-networks',
     example: [{ node: 'host-4', endpoint: '192.0.2.4:61820', from: ['host-5'], result: 'unreachable' }],
+    aboutItem: ({ node, from }) => toSymptom('tunnel', node, ...[node, ...from].map((host) => toPart('network', host))),
     describe: (paths) => ({
       severity: 'warning',
       title: `Overlay traffic does not reach ${nameNodes(paths)}.`,
@@ -70,6 +75,7 @@ export const networkChecks = {
     guide: 'guides/vm-networking#health-checks',
     action: 'list-hosts',
     example: [{ node: 'host-4', reason: 'the network service does not respond' }],
+    aboutItem: ({ node }) => toSymptom('network-service', node, toPart('node', node)),
     describe: (nodes) => ({
       severity: 'warning',
       title: `The network configuration is not applied on ${nameNodes(nodes)}.`,
@@ -138,9 +144,11 @@ export const networkChecks = {
       remedy: advice`Run ${step('reboot-vm', null, 'NAME')} for each VM. A reboot from inside the guest is not enough. The VM keeps its addresses.`,
     }),
   }),
-  LOAD_BALANCER_UNHEALTHY: definePublishedCheck<{ readonly name: string; readonly reason: string }>({
+  LOAD_BALANCER_UNHEALTHY: definePublishedCheck<UnhealthyBalancer>({
     guide: 'guides/vm-load-balancers#health-checks',
     example: [{ name: 'shop', reason: 'All backends are down.' }],
+    aboutItem: ({ name, vms = [], hosts = [] }) =>
+      toSymptom('load-balancer', name, ...vms.flatMap((vm) => [toPart('vm', vm), toPart('stall', vm)]), ...hosts.map((host) => toPart('node', host))),
     describe: (balancers) => ({
       severity: 'warning',
       title: `${balancers.length === 1 ? `Load balancer ${balancers[0]?.name} is` : `${balancers.length} load balancers are`} unhealthy.`,
@@ -153,6 +161,7 @@ export const networkChecks = {
     guide: 'guides/alerts#causes',
     action: 'list-hosts',
     example: [{ networks: ['storage'], fault: 'down', hosts: ['host-4', 'host-5'] }],
+    aboutItem: (fault, faults) => placeNetworkFault(fault, faults),
     describe: (faults) => ({
       severity: 'warning',
       title: `${faults.length === 1 ? 'A network link is' : `${faults.length} network links are`} faulty.`,
@@ -193,4 +202,19 @@ export const describeNetworkFault = (
   const [singular, plural] = FAULT_TEXTS[fault];
   if (owners.length > 1) return `${link}s of ${formatList(owners)} ${plural}`;
   return `${link} ${hosts.length === 2 ? 'between' : 'of'} ${hosts.join(' and ')} ${singular}`;
+};
+
+/** If the own links of several hosts have the same fault, the cause is their switch. */
+const placeNetworkFault = (fault: NetworkFault, faults: readonly NetworkFault[]): Placement => {
+  const getKind = ({ hosts, fault, networks }: NetworkFault) => (hosts.length === 1 ? `${fault} ${networks}` : null);
+  const kind = getKind(fault);
+  const owners = kind === null ? [] : faults.flatMap((other) => (getKind(other) === kind ? other.hosts : []));
+  return {
+    part: toPart(kind === null ? 'link' : 'port', fault.networks.join('+'), ...fault.hosts),
+    // While a whole switch is down, the pings show no single link. They do when its first ports return.
+    needs: fault.networks.includes('storage') ? [toPart('storage')] : [],
+    isDirect: true,
+    title: `${describeNetworkFault(fault, owners)}.`,
+    ...(owners.length > 1 && { cause: { kind: 'link', name: formatList(owners) } }),
+  };
 };

@@ -1,5 +1,6 @@
 // The health checks about storage pools and images.
 
+import { toPart, toSymptom } from '../../incidents/parts';
 import { NFS_MOUNT_OPTIONS } from '../../nodes/pool-file-system';
 import { advice, joinAdvice, step } from '../../steps/advice';
 import { formatBytes, pluralize } from '../../text/format';
@@ -36,6 +37,7 @@ export const poolChecks = {
     guide: 'guides/storage-pools#health-checks',
     action: 'show-storage',
     example: [{ pool: 'nas', node: null, freeBytes: 2 ** 35, totalBytes: 2 ** 40, isFull: false }],
+    aboutItem: ({ pool, node, isFull }) => ({ part: toPart(isFull ? 'pool-full' : 'pool-space', pool, node), isDirect: true }),
     describe: (directories) => ({
       severity: directories.some(({ isFull }) => isFull) ? 'critical' : 'warning',
       title: `${countPools(directories)} nearly full.`,
@@ -58,6 +60,15 @@ export const poolChecks = {
     guide: 'guides/storage-pools#health-checks',
     action: 'show-storage',
     example: [{ pool: 'nas', node: 'host-4', reason: 'its file system may not be mounted' }],
+    aboutItem: ({ pool, node, storesFiles = true }) => ({
+      part: toPart('pool', pool, node),
+      needs: [
+        toPart('node', node),
+        toPart('pool', pool),
+        // A fault of one storage host can block the pool on every node.
+        ...(storesFiles ? [] : [toPart('ceph', node), toPart('storage-members')]),
+      ],
+    }),
     describe: (directories) => ({
       severity: 'critical',
       title: `${countPools(directories)} unusable on ${pluralize(new Set(directories.map(({ node }) => node)).size, 'host')}.`,
@@ -74,14 +85,15 @@ export const poolChecks = {
       ]),
     }),
   }),
-  /** `isCertain` is false if a node that may have a copy did not respond. */
+  /** `silentHosts` may have a copy, but did not respond. */
   IMAGE_UNAVAILABLE: definePublishedCheck<{
     readonly image: string;
     readonly canDownload: boolean;
-    readonly isCertain: boolean;
+    readonly silentHosts: readonly string[];
   }>({
     guide: 'guides/storage-pools#health-checks',
-    example: [{ image: 'golden', canDownload: false, isCertain: true }],
+    example: [{ image: 'golden', canDownload: false, silentHosts: [] }],
+    aboutItem: ({ image, silentHosts }) => toSymptom('image', image, ...silentHosts.map((host) => toPart('node', host))),
     describe: (images) => ({
       severity: images.every(({ canDownload }) => canDownload) ? 'info' : 'warning',
       title: `${images.length === 1 ? `Image ${images[0]?.image} has` : `${images.length} images have`} no copy on a reachable host.`,
@@ -89,7 +101,7 @@ export const poolChecks = {
         'A VM cannot be created from an image without a copy, unless the same file can still be downloaded from its URL.',
       evidence: describeFirst(
         images,
-        ({ image, isCertain }) => `${image} (${isCertain ? 'no host has a copy' : 'some hosts did not respond'})`,
+        ({ image, silentHosts }) => `${image} (${silentHosts.length === 0 ? 'no host has a copy' : 'some hosts did not respond'})`,
       ),
       remedy: advice`Start a host that has a copy, or download the image again with ${step('copy-image')}. If all copies are lost, delete the image and create it again.`,
     }),

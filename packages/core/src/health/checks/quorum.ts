@@ -1,5 +1,6 @@
 // The health checks about the quorum and the generation of the cluster.
 
+import { toPart, toSymptom } from '../../incidents/parts';
 import { isUp } from '../../cluster/member';
 import { describeNewerGenerationRemedy } from '../../cluster-restore/recovery/generation';
 import { advice, step } from '../../steps/advice';
@@ -35,6 +36,7 @@ export const quorumChecks = {
         { ...quorum, down: listDownVoters(view), isOwnEtcd, isolatedName: quorum.isIsolated ? self?.name : undefined },
       ];
     },
+    about: () => ({ part: toPart('quorum'), isDirect: true, graceMs: 0 }),
     describe: ({ voters, needed, reachable, down, isOwnEtcd, isolatedName }) => {
       const common = { severity: 'critical' } as const;
       if (isOwnEtcd)
@@ -85,6 +87,7 @@ export const quorumChecks = {
       if (quorum.voters === 0 || !quorum.hasQuorum || quorum.toleranceNow > 0) return [];
       return [{ ...quorum, recovered, down: listDownVoters(view) }];
     },
+    about: () => ({ ...toSymptom('tolerance', null, toPart('voters')), isEffect: true }),
     describe: ({ voters, reachable, down, recovered }) => {
       if (down.length > 0 || voters > 2)
         return {

@@ -1,5 +1,6 @@
 // The health checks about replicas that are unavailable or are joining.
 
+import { PASSING_MS, toPart, toSymptom } from '../../incidents/parts';
 import { isUp, type Maintenance } from '../../cluster/member';
 import type { RejoinReason } from '../../join/rejoin';
 import { advice, step, type Wording } from '../../steps/advice';
@@ -37,6 +38,7 @@ export const replicaChecks = {
           reportedError: peerErrors.get(member.id) ?? describePendingRejoin(rejoins, memberLabel(member)),
           isStandby: member.role === 'standby',
         })),
+    about: ({ subject }) => ({ part: toPart('replica', subject), graceMs: 0 }),
     describe: ({ name, lastContactAt, reportedError: report, isStandby, isSelf }) =>
       isSelf
         ? describeLocalEtcdDown(name)
@@ -64,6 +66,7 @@ export const replicaChecks = {
         .map(memberLabel);
       return names.length > 0 && quorum.hasQuorum ? [{ names }] : [];
     },
+    about: () => ({ ...toSymptom('slow-replicas', null, toPart('voters')), graceMs: PASSING_MS }),
     describe: ({ names }) => ({
       severity: 'warning',
       title:
@@ -147,6 +150,7 @@ export const replicaChecks = {
     guide: 'guides/control-plane#if-a-replica-does-not-become-ready',
     example: { name: 'quorate-1', restarts: 1, reason: 'r', remedy: null },
     find: (view) => (view.etcdRestarting ? [{ name: selfName(view), ...view.etcdRestarting }] : []),
+    about: ({ subject }) => ({ part: toPart('replica', subject), isDirect: true }),
     describe: ({ name, restarts, reason, remedy }) => ({
       severity: 'critical',
       title: `etcd on ${name} is crashing repeatedly.`,
@@ -177,6 +181,7 @@ export const replicaChecks = {
     example: { name: 'quorate-1', reason: 'corrupt', agoMs: 0 },
     find: ({ rejoins, nowMs }) =>
       rejoins.map((rejoin) => ({ ...rejoin, agoMs: Math.max(0, nowMs - rejoin.requestedAtMs) })),
+    about: ({ subject }) => ({ part: toPart('replica', subject), isDirect: true }),
     describe: ({ name, reason, agoMs }) => ({
       severity: 'warning',
       title: `${name} is requesting to rejoin the cluster.`,

@@ -1,5 +1,6 @@
 // The health checks about replicated storage. `storage/status.ts` derives their facts from Ceph's state.
 
+import { PASSING_MS, type Placement, toPart, toSymptom } from '../../incidents/parts';
 import { advice, joinAdvice, step, type Wording } from '../../steps/advice';
 import { formatBytes, pluralize } from '../../text/format';
 import { definePublishedCheck, type PublishedFactsOf } from '../declaration';
@@ -49,6 +50,7 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ missing: 'monitors' }],
+    aboutItem: ({ missing }) => ({ needs: [toPart('storage-members')], ...(missing === 'manager' ? { part: toPart('manager'), graceMs: PASSING_MS } : { part: toPart('storage') }) }),
     describe: ([first]) =>
       first?.missing === 'manager'
         ? {
@@ -71,6 +73,7 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ hosts: ['host-4', 'host-5'] }],
+    aboutItem: () => ({ part: toPart('storage'), needs: [toPart('storage-members')], isEffect: true }),
     describe: ([first]) => ({
       severity: 'critical',
       title: 'Data in replicated storage is unavailable.',
@@ -85,6 +88,12 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ hosts: ['host-4'], isPlanned: false, canHeal: false }],
+    aboutItem: ({ hosts }) => ({
+      part: toPart('copies', ...hosts),
+      needs: hosts.length > 0 ? hosts.map((host) => toPart('disks', host)) : [toPart('storage-members')],
+      isEffect: true,
+      graceMs: PASSING_MS,
+    }),
     describe: ([first = { hosts: [], isPlanned: false, canHeal: true }]) => ({
       severity: first.isPlanned ? 'info' : 'warning',
       title: 'Data in replicated storage has fewer than three copies.',
@@ -101,6 +110,7 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ down: ['host-4'], offline: ['host-4'], inQuorum: 2 }],
+    aboutItem: ({ down }) => ({ part: toPart('monitors', ...down), needs: down.map((host) => toPart('ceph', host)), graceMs: PASSING_MS }),
     describe: ([first = { down: [], offline: [], inQuorum: 0 }]) => ({
       severity: 'warning',
       title: 'Replicated storage has fewer than three working monitors.',
@@ -113,6 +123,7 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ host: 'host-4', isOnline: true, osd: 2, disk: 'S4EWNX0R' }],
+    aboutItem: (disk) => ({ ...placeDisk(disk, 'down'), graceMs: PASSING_MS }),
     describe: (disks) => ({
       severity: 'warning',
       title: `${pluralize(disks.length, 'disk')} of replicated storage ${disks.length === 1 ? 'is' : 'are'} down.`,
@@ -136,6 +147,7 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ usedBytes: 780 * 2 ** 30, safeBytes: 850 * 2 ** 30, fullestPercent: 78, isUrgent: false }],
+    aboutItem: () => ({ part: toPart('storage-space'), isDirect: true }),
     describe: ([first = { usedBytes: null, safeBytes: 0, fullestPercent: 0, isUrgent: false }]) => ({
       severity: first.isUrgent ? 'critical' : 'warning',
       title:
@@ -153,6 +165,7 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ isReserveReleased: false }],
+    aboutItem: () => ({ part: toPart('storage-full'), isDirect: true }),
     describe: ([first]) => ({
       severity: 'critical',
       title: 'Replicated storage is full.',
@@ -179,6 +192,7 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#if-all-hosts-have-lost-ceph',
     action: 'show-storage',
     example: [{ pool: 'replicated' }],
+    aboutItem: () => ({ part: toPart('storage-lost'), isDirect: true }),
     describe: ([first]) => ({
       severity: 'critical',
       title: 'Replicated storage is lost.',
@@ -223,6 +237,7 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ code: 'MON_CLOCK_SKEW', isError: false, message: 'clock skew detected on mon.host-4' }],
+    aboutItem: ({ code, isError }) => ({ ...toSymptom('ceph', code, toPart('storage-members')), ...(!isError && { graceMs: PASSING_MS }) }),
     describe: (checks) => ({
       severity: checks.some(({ isError }) => isError) ? 'critical' : 'warning',
       title: `Ceph reports ${checks.length === 1 ? 'a problem' : `${checks.length} problems`} in replicated storage.`,
@@ -235,6 +250,8 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ host: 'host-4', osd: 2, disk: 'S4EWNX0R' }],
+    // Ceph reports one slow write after any interruption.
+    aboutItem: (disk) => ({ ...placeDisk(disk, 'very slow'), isDirect: true, graceMs: 10_000 }),
     describe: ([first]) => ({
       severity: 'warning',
       title: 'A disk of replicated storage is very slow.',
@@ -252,6 +269,10 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ name: 'the link between host-4 and host-5', hosts: ['host-4', 'host-5'], disk: null }],
+    aboutItem: ({ disk, hosts }) =>
+      disk === null
+        ? { part: toPart('bypass', ...hosts), needs: hosts.map((host) => toPart('ceph', host)) }
+        : { ...placeDisk(disk, 'out of service because it was very slow'), isDirect: true },
     describe: ([first]) => ({
       severity: 'warning',
       title: `Replicated storage does not use ${first?.name} for now.`,
@@ -290,3 +311,10 @@ const describeMonitorRepair = (down: string | undefined, offline: string | undef
 
 const describeHostRepair = (host?: string): Wording =>
   advice`Check the power and the network of ${host ?? 'the host'}. ${describeReplacement(host)}`;
+
+const placeDisk = ({ host, osd, disk }: StorageDisk, state: string): Placement => ({
+  part: toPart('osd', host, osd, disk),
+  needs: [toPart('ceph', host), toPart('bypass', host)],
+  title: `Disk ${disk} on ${host} is ${state}.`,
+  nextStep: { text: `Check the disk, its cable and its controller, and replace the disk (OSD ${osd}) if it is faulty.` },
+});

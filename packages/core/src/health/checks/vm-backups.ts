@@ -1,5 +1,6 @@
 // The health checks about VM backups and their repositories.
 
+import { OBJECT_STORE, type Placement, toPart, toSymptom } from '../../incidents/parts';
 import { advice, step } from '../../steps/advice';
 import { formatTime } from '../../text/format';
 import { definePublishedCheck } from '../declaration';
@@ -38,6 +39,7 @@ export const vmBackupChecks = {
     guide: 'guides/vm-backup-repositories#check-a-repository',
     action: 'show-vm-backups',
     example: [{ id: '3fa85f645717', location: 'the object store' }],
+    about: () => toSymptom('backup-repositories', null, OBJECT_STORE),
     describe: (entries) => ({
       severity: 'warning',
       title: 'A repository of VM backups is not being checked or pruned.',
@@ -57,6 +59,7 @@ export const vmBackupChecks = {
     guide: 'guides/disaster-recovery#files-and-images',
     action: 'show-site-recovery',
     example: [{ kind: 'image', name: 'golden' }],
+    about: () => toSymptom('site-backup', null, OBJECT_STORE),
     describe: (missing) => ({
       severity: 'warning',
       title: 'Some files or images have no backup in the object store.',
@@ -70,6 +73,7 @@ export const vmBackupChecks = {
     guide: 'guides/vm-backups#health-checks',
     action: 'show-vm-backups',
     example: [{ vm: 'web1', reason: 'storage pool local is full' }],
+    aboutItem: ({ vm }) => placeVmBackup('backup', vm),
     describe: (vms) => ({
       severity: 'warning',
       title: `${countVms(vms, 'could')} not be backed up.`,
@@ -89,6 +93,7 @@ export const vmBackupChecks = {
     guide: 'guides/vm-backups#health-checks',
     action: 'list-backup-policies',
     example: [{ vm: 'web1', schedule: 'web1-nightly', dueAtMs: Date.UTC(2026, 5, 6, 3) }],
+    aboutItem: ({ vm }) => placeVmBackup('backup-schedule', vm),
     describe: (vms) => ({
       severity: 'warning',
       title: `${countVms(vms, 'is', 'are')} overdue for a scheduled backup.`,
@@ -137,3 +142,8 @@ export const vmBackupChecks = {
     }),
   }),
 };
+
+const placeVmBackup = (topic: string, vm: string): Placement => ({
+  ...toSymptom(topic, vm, toPart('vm', vm), toPart('stall', vm), OBJECT_STORE),
+  nextStep: { action: 'show-vm-backups', target: null },
+});

@@ -1,5 +1,6 @@
 // The health checks about VMs, their nodes and high availability.
 
+import { toPart, toSymptom } from '../../incidents/parts';
 import { type Advice, advice, step } from '../../steps/advice';
 import { pluralize } from '../../text/format';
 import { HA_STATE_TEXTS } from '../../text/ha-states';
@@ -42,6 +43,7 @@ export const vmChecks = {
     guide: 'guides/virtual-machines#states',
     action: 'list-vms',
     example: [{ vm: 'web1', node: 'host-4', state: 'crashed' }],
+    aboutItem: ({ vm }) => ({ part: toPart('vm', vm) }),
     describe: (vms) => ({
       severity: 'warning',
       title: `${countVms(vms, 'has', 'have')} failed.`,
@@ -59,6 +61,7 @@ export const vmChecks = {
     guide: 'guides/virtual-machines#states',
     action: 'list-vms',
     example: [{ vm: 'web1', action: 'start', reason: 'bridge br0 does not exist' }],
+    aboutItem: ({ vm }) => ({ part: toPart('vm', vm) }),
     describe: (vms) => ({
       severity: 'warning',
       title: `${countVms(vms, 'keeps', 'keep')} failing to start, stop or apply an edit.`,
@@ -71,6 +74,7 @@ export const vmChecks = {
     guide: 'guides/vm-restore#failures-during-the-copy',
     action: 'list-vms',
     example: [{ vm: 'web1', reason: 'host n2 is not connected to this host' }],
+    aboutItem: ({ vm }) => ({ part: toPart('vm', vm) }),
     describe: (vms) => ({
       severity: 'critical',
       title: `${countVms(vms, 'is', 'are')} waiting for data from a backup.`,
@@ -88,6 +92,7 @@ export const vmChecks = {
     guide: 'guides/vm-high-availability#health-checks',
     action: 'list-vms',
     example: [{ vm: 'web1', reason: 'no host can run the VM' }],
+    aboutItem: ({ vm }) => ({ part: toPart('vm', vm) }),
     describe: (vms) => ({
       severity: 'critical',
       title: `High availability cannot restart ${vms.length === 1 ? `VM ${vms[0]?.vm}` : `${vms.length} VMs`}.`,
@@ -180,6 +185,7 @@ export const vmChecks = {
     guide: 'guides/vm-high-availability#confirm-that-a-host-is-off',
     action: 'list-hosts',
     example: [{ node: 'host-4', isAlive: false, blocksAllVms: false }],
+    aboutItem: ({ node }) => toSymptom('rearm', node, toPart('node', node)),
     describe: (nodes) => ({
       severity: nodes.some(({ isAlive }) => !isAlive) ? 'critical' : 'warning',
       title: `${nodes.length === 1 ? `Host ${nodes[0]?.node} has` : `${nodes.length} hosts have`} not ${nodes.every(({ blocksAllVms }) => blocksAllVms) ? 'reported since a restore or a recovery' : 're-armed after a suspension of HA'}.`,
@@ -194,6 +200,7 @@ export const vmChecks = {
     guide: 'guides/restore-a-cluster#unmanaged-vms',
     action: 'list-hosts',
     example: [{ node: 'host-4', count: 2 }],
+    aboutItem: ({ node }) => toSymptom('unmanaged-vms', node, toPart('node', node)),
     describe: (nodes) => ({
       severity: 'warning',
       title: `Unmanaged VMs were found on ${nodes.length === 1 ? `host ${nodes[0]?.node}` : `${nodes.length} hosts`}.`,

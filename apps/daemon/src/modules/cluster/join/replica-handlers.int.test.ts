@@ -79,6 +79,7 @@ const handlers = () =>
       replicaUrls: () => REPLICA_URLS,
       links: () => [],
       reclaim: () => null,
+      leaderGap: () => null,
       disks: () => [],
       getEtcdFailure: () => null,
       etcdData: async () => null,

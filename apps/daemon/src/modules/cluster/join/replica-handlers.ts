@@ -54,6 +54,7 @@ export type ReplicaHandlersDeps = ClusterSideDeps & {
   readonly links: () => readonly PeerLink[];
   readonly certificates: () => Promise<readonly Certificate[]>;
   readonly reclaim: () => ReclaimStatus | null;
+  readonly leaderGap: () => ReplicaStatus['leaderGap'];
   readonly disks: () => readonly Disk[];
   /** Returns the reason why etcd does not respond, or null if no reason is known. */
   readonly getEtcdFailure: () => AppError | null;
@@ -227,6 +228,7 @@ const describeReplica = async (deps: ReplicaHandlersDeps): Promise<ReplicaStatus
     hasCaKey: deps.ca().keyPem !== null,
     links: [...deps.links()],
     reclaim: deps.reclaim(),
+    leaderGap: deps.leaderGap(),
     disks: [...deps.disks()],
     etcdData,
     programs: deps.programs(),

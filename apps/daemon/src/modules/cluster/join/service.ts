@@ -41,7 +41,7 @@ type JoinServiceDeps = Pick<ReplicaHandlersDeps, 'clusterKeyText' | 'timers' | '
   /** The parts of this replica's status that other modules provide. */
   readonly statusSources: Pick<
     ReplicaHandlersDeps,
-    'certificates' | 'disks' | 'etcdData' | 'getEtcdFailure' | 'links' | 'programs' | 'reclaim'
+    'certificates' | 'disks' | 'etcdData' | 'getEtcdFailure' | 'leaderGap' | 'links' | 'programs' | 'reclaim'
   >;
   /** The version of the etcd binary that this host starts. */
   readonly etcdVersion: string;

@@ -8,7 +8,9 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type Duties, NO_DUTIES } from '@quorate/core/cluster/duties';
 import { isJoinLive } from '@quorate/core/cluster/join-saga';
+import { votesNeeded } from '@quorate/core/cluster/quorum';
 import { addSample, type ProgressSample } from '@quorate/core/cluster/progress';
+import type { Downtime, LeaderGap } from '@quorate/core/incidents/downtime';
 import { type JoinRecord, type PeerView, PeerViewSchema } from '@quorate/core/join/join-record';
 import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
 import type { ReplicaClient } from '@quorate/host/replica-client';
@@ -22,6 +24,7 @@ import type { JoinsStore } from '../join/store';
 import type { ClusterFacts, PeerReport } from './cluster-facts';
 import { buildClusterStatus, UNREACHABLE_MS } from './cluster-status';
 import { describeMember } from './describe-member';
+import { createLeaderGaps } from './leader-gaps';
 import { type CachedMember, createMemberSaver } from './member-cache';
 import { createContacts } from './member-poller';
 
@@ -75,6 +78,10 @@ export type Observer = {
   readonly isResponding: (memberId: string) => boolean;
   /** The newest status of the local etcd, which is some seconds old while etcd is slow. Null while etcd is down. */
   readonly etcdStatus: () => EtcdStatus | null;
+  /** Returns the latest time in which this replica had no leader, or null if there was none. */
+  readonly leaderGap: () => LeaderGap | null;
+  /** Returns the part of that time in which no voter had a leader, null if there is none, or undefined until it is known. */
+  readonly findDowntime: () => Downtime | null | undefined;
   readonly members: () => readonly CachedMember[];
   readonly duties: () => Duties;
   /** Returns former public URLs of replicas, from which dashboard pages may still be open. */
@@ -124,6 +131,18 @@ export const createObserver = (deps: ObserverDeps, cachedMembers: readonly Cache
   const serialize = memoizeByObject(serializeWithoutTimings);
   let polled = feed.get();
 
+  const gaps = createLeaderGaps(deps.dataDir, deps.clock);
+  const listVoters = () => {
+    const { memberId, name } = deps.externalFacts().self;
+    const ids = members.flatMap(({ id, role }) => (role === 'voter' ? id : []));
+    return { self: ids.includes(memberId) ? name : null, ids: ids.filter((id) => id !== memberId) };
+  };
+  const isAlone = (): boolean => {
+    const { ids } = listVoters();
+    const running = ids.filter((id) => contacts.isResponding(id) || contacts.peerErrors.has(id));
+    return running.length + 1 < votesNeeded(ids.length + 1);
+  };
+
   const readStored = createStoredStateReader(deps);
   const readLists = async (previousStatus: EtcdStatus | null, signal: AbortSignal): Promise<void> => {
     // If etcd has not responded since the previous poll, reading from it would only delay this poll.
@@ -156,6 +175,12 @@ export const createObserver = (deps: ObserverDeps, cachedMembers: readonly Cache
     getPeerReport: (memberId) => peerReports.get(memberId) ?? null,
     isResponding: contacts.isResponding,
     etcdStatus: contacts.etcdStatus,
+    leaderGap: gaps.report,
+    findDowntime: () => {
+      if (gaps.report() === null) return null;
+      const { self, ids } = listVoters();
+      return gaps.findDowntime({ self, others: ids.map((id) => peerReports.get(id) ?? null) });
+    },
     members: () => members,
     duties: () => duties,
     formerUrls: () => formerUrls,
@@ -174,6 +199,8 @@ export const createObserver = (deps: ObserverDeps, cachedMembers: readonly Cache
       const previousStatus = etcd;
       await contacts.pollEtcd(signal);
       etcd = contacts.etcdStatus();
+      const hasLeader = etcd !== null && etcd !== previousStatus && etcd.leaderId !== 0n;
+      await gaps.note({ hasLeader, isAlone: !hasLeader && isAlone() });
       await readLists(previousStatus, signal).catch(() => undefined);
       const selfId = deps.externalFacts().self.memberId;
       await Promise.all(

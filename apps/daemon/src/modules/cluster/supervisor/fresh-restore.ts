@@ -258,6 +258,7 @@ const listOldReplicaFiles = ({ dataDir, etcdDir, pkiDir }: RestorePaths): string
   pkiDir,
   join(dataDir, 'join'),
   join(dataDir, 'members.json'),
+  join(dataDir, 'leader-seen.json'),
   join(dataDir, 'suspension.json'),
   join(dataDir, 'access-cache.json'),
   join(dataDir, 'setup-secret'),

@@ -37,6 +37,7 @@ export const startAlertLoop = (context: AlertLoopContext, { store, journal, noti
   const tracker = createTracker(context, journal);
   const dispatcher = createDispatcher(context, { journal, notify, wake: () => loop.wake() });
 
+  let isWaiting = false;
   const publish = (): void => {
     const open = sortIncidents(journal.incidents().filter(({ untilMs }) => untilMs === null)).map(toIncident);
     if (isDeepStrictEqual(open, observer.feed.get().incidents)) return;
@@ -47,8 +48,11 @@ export const startAlertLoop = (context: AlertLoopContext, { store, journal, noti
     if (journal.stored() === null) return;
     const etcd = observer.etcdStatus();
     const status = observer.feed.get();
-    const hasLeader = etcd !== null && etcd.leaderId !== 0n && !isAlone(status);
-    const flush = async () => hasLeader && journal.flush(etcd.raftTerm, runSignal);
+    // After a time without a leader, nothing is written until the voters have said whether they had one.
+    const downtime = observer.findDowntime();
+    const hasLeader = etcd !== null && etcd.leaderId !== 0n && !isAlone(status) && downtime !== undefined;
+    const flush = async () => hasLeader && journal.flush(downtime, runSignal);
+    isWaiting = downtime === undefined;
     try {
       // First write the steps that were recorded without a leader, because some of them may turn out to be wrong.
       await flush();
@@ -59,7 +63,7 @@ export const startAlertLoop = (context: AlertLoopContext, { store, journal, noti
       throw error;
     } finally {
       // The status shows the incidents even while etcd rejects writes.
-      journal.enqueue(tracker.plan(status, hasLeader), hasLeader);
+      journal.enqueue(tracker.plan(status, { hasLeader, downtime: downtime ?? null }), hasLeader);
       publish();
     }
     await flush();
@@ -68,7 +72,7 @@ export const startAlertLoop = (context: AlertLoopContext, { store, journal, noti
   const loop = runLoop({
     name: 'alerts',
     everyMs: () =>
-      tracker.isUnsettled() || journal.hasPendingSteps() || dispatcher.isRetrying()
+      isWaiting || tracker.isUnsettled() || journal.hasPendingSteps() || dispatcher.isRetrying()
         ? LOOP_INTERVAL_MS.unsettled
         : LOOP_INTERVAL_MS.otherwise,
     backoff: { baseMs: 250, maxMs: 1_000 },

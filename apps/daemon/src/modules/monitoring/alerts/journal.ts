@@ -3,6 +3,8 @@
  * written yet, for example because the cluster has no leader.
  */
 import type { QuorateEvent } from '@quorate/core/events/event';
+import { hasRecorded } from '@quorate/core/incidents/diagnose';
+import type { Downtime } from '@quorate/core/incidents/downtime';
 import { filterStepsWithoutLeader } from '@quorate/core/incidents/plan';
 import {
   applyStep,
@@ -11,24 +13,24 @@ import {
   type IncidentStep,
   type StepEvent,
 } from '@quorate/core/incidents/record';
+import type { HealthCheck } from '@quorate/core/health/health-check';
 import { withTimeout } from '@quorate/kit/abort';
 import { createEventId } from '@quorate/kit/ids';
 import type { ServiceContext } from '../../../platform/context';
 import type { AlertsStore, StoredAlerts } from './store';
 
-export type JournalContext = Pick<ServiceContext, 'observer' | 'self' | 'stores'>;
+export type JournalContext = Pick<ServiceContext, 'self' | 'stores'>;
 
 /** The write timeout is short, so that a write that hangs on lost quorum does not delay the alert about that loss. */
 const WRITE_TIMEOUT_MS = 2_000;
 /** Further steps are dropped. The limit matters if a replica flaps for days while the cluster has no quorum. */
 const MAX_PENDING_STEPS = 2_000;
 
-export const createJournal = ({ observer, self, stores }: JournalContext, store: AlertsStore) => {
+export const createJournal = ({ self, stores }: JournalContext, store: AlertsStore) => {
   let stored: StoredAlerts | null = null;
   let steps: readonly IncidentStep[] = [];
-  /** The Raft term and the stored incidents, as of the last flush with a leader. */
-  let lastFlush: { readonly term: bigint; readonly incidents: StoredAlerts['incidents'] | undefined } | null = null;
   let hasStepsWithoutLeader = false;
+  let latestChecks = new Map<string, readonly HealthCheck[]>();
 
   const updateStored = (state: StoredAlerts): StoredAlerts => {
     if (stored === null || state.revision >= stored.revision) stored = state;
@@ -44,18 +46,11 @@ export const createJournal = ({ observer, self, stores }: JournalContext, store:
     ...event,
   });
 
-  /**
-   * Returns whether this replica was the one that was partitioned. An unchanged term means that the leader kept its
-   * majority, because it would otherwise have stepped down. A new change of an incident about this replica means that
-   * the others could still write. A replica in maintenance mode gets no such incident, so it assumes the same.
-   */
-  const wasPartitioned = (term: bigint, { incidents }: StoredAlerts): boolean =>
-    term === lastFlush?.term ||
-    [...incidents.values()].some(
-      ({ id, revision, scope }) =>
-        scope.hosts.includes(self().name) && revision !== lastFlush?.incidents?.get(id)?.revision,
-    ) ||
-    observer.feed.get().members.some(({ isSelf, maintenance }) => isSelf && maintenance !== null);
+  /** The steps are wrong if the others had a quorum, and duplicates if the others have recorded the outage. */
+  const areObsolete = (downtime: Downtime | null, { incidents }: StoredAlerts): boolean =>
+    downtime === null ||
+    steps.every((step) => step.kind !== 'put' || step.record.updatedMs > downtime.untilMs + WRITE_TIMEOUT_MS) ||
+    [...incidents.values()].some((it) => hasRecorded(it, downtime) && steps.every(({ id }) => id !== it.id));
 
   const write = (step: IncidentStep, signal: AbortSignal): Promise<void> => {
     const options = { signal: withTimeout(signal, WRITE_TIMEOUT_MS) };
@@ -86,6 +81,11 @@ export const createJournal = ({ observer, self, stores }: JournalContext, store:
      * change first.
      */
     hasPendingChange: (id: string): boolean => steps.some((step) => step.id === id && step.kind === 'put'),
+    /** Returns the current text of an incident's checks, which is stored only with other changes. */
+    getChecks: ({ id, checks, untilMs }: IncidentRecord) => (untilMs === null ? (latestChecks.get(id) ?? checks) : []),
+    setChecks: (checks: typeof latestChecks): void => {
+      latestChecks = checks;
+    },
     hasPendingSteps: (): boolean => steps.length > 0,
     /** Drops the steps that can be planned again from the current facts. */
     discardChanges: (): void => {
@@ -96,13 +96,13 @@ export const createJournal = ({ observer, self, stores }: JournalContext, store:
       steps = [...steps, ...newSteps].slice(0, MAX_PENDING_STEPS);
     },
     /**
-     * Writes the pending steps in order, each with its events. Call it when the local etcd has a leader in `term`. If a
+     * Writes the pending steps in order, each with its events. Call it when the local etcd has a leader. If a
      * write fails, the function throws and the remaining steps stay pending.
      */
-    flush: async (term: bigint, signal: AbortSignal): Promise<void> => {
+    flush: async (downtime: Downtime | null, signal: AbortSignal): Promise<void> => {
       if (hasStepsWithoutLeader) {
         const state = updateStored(await store.read({ signal: withTimeout(signal, WRITE_TIMEOUT_MS) }));
-        steps = filterStepsWithoutLeader(steps, lastFlush !== null && wasPartitioned(term, state));
+        steps = filterStepsWithoutLeader(steps, areObsolete(downtime, state));
         hasStepsWithoutLeader = false;
       }
       for (let step = steps[0]; step !== undefined; step = steps[0]) {
@@ -113,7 +113,6 @@ export const createJournal = ({ observer, self, stores }: JournalContext, store:
         for (const { id } of findExcessIncidents(incidents.values()))
           await store.changeIncident(id, (current) => (current === undefined ? null : { value: null }), options);
       }
-      lastFlush = { term, incidents: stored?.incidents };
     },
   };
 };

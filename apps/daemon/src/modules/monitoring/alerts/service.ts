@@ -54,7 +54,7 @@ export const createAlertsService = (context: AlertsContext) => {
         store,
         journal,
         notify: (channel, { incident, state }, signal) => {
-          const evidence = listChecks(context, incident)[0]?.evidence ?? '';
+          const evidence = journal.getChecks(incident)[0]?.evidence ?? '';
           return notify(channel, { ...toIncident(incident), evidence, state }, signal);
         },
       }),
@@ -153,12 +153,7 @@ export type AlertsService = ReturnType<typeof createAlertsService>;
 
 /** The incidents come from memory, so they are available without quorum and without the local etcd. */
 const createIncidentQueries = (context: AlertsContext, journal: Journal) => ({
-  /** Omits a duplicate that no alert has named. */
-  listIncidents: (): ListIncidentsOutput => ({
-    incidents: sortIncidents(journal.incidents())
-      .filter(({ isMerged, notified }) => !isMerged || Object.keys(notified).length > 0)
-      .map(toIncident),
-  }),
+  listIncidents: (): ListIncidentsOutput => ({ incidents: sortIncidents(journal.incidents()).map(toIncident) }),
   /** @throws AppError `NOT_FOUND` if the incident does not exist. */
   getIncident: (id: string): IncidentDetails => {
     const incident = journal.incidents().find((candidate) => candidate.id === id);
@@ -170,7 +165,7 @@ const createIncidentQueries = (context: AlertsContext, journal: Journal) => ({
     return {
       ...toIncident(incident),
       timeline: toTimeline(incident),
-      checks: listChecks(context, incident),
+      checks: [...journal.getChecks(incident)],
       isMuted: isMuted(incident, journal.stored()?.mutes ?? [], context.clock.now()),
       notifiedChannels: Object.keys(incident.notified),
     };
@@ -286,15 +281,6 @@ const createNotifier =
     }
     await recordResult(null);
   };
-
-/** Returns the current text of an open incident's checks. The last checks of an ended one do not show its cause. */
-const listChecks = ({ observer }: AlertsContext, { checks, untilMs }: IncidentRecord) => {
-  if (untilMs !== null) return [];
-  const failing = observer.feed.get().healthChecks;
-  return checks.map(
-    (check) => failing.find(({ code, subject }) => code === check.code && subject === check.subject) ?? check,
-  );
-};
 
 /** The result of a delivery is no edit, so it does not change the ETag. */
 const toApiChannel = (record: ChannelRecord) =>

@@ -2,14 +2,17 @@
 import { createHash } from 'node:crypto';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { EventType, QuorateEvent } from '@quorate/core/events/event';
-import type { Evidence } from '@quorate/core/incidents/causes';
 import { diagnose } from '@quorate/core/incidents/diagnose';
+import type { Downtime } from '@quorate/core/incidents/downtime';
+import { type Evidence, listFindings, toChecks } from '@quorate/core/incidents/findings';
+import type { Part } from '@quorate/core/incidents/parts';
 import { type PlanView, planSteps } from '@quorate/core/incidents/plan';
 import {
   type IncidentRecord,
   type IncidentStep,
+  isAboutInfrastructure,
+  isRecovered,
   isWithin,
-  SETTLE_MS,
   sortIncidents,
 } from '@quorate/core/incidents/record';
 import { withTimeout } from '@quorate/kit/abort';
@@ -17,9 +20,11 @@ import type { ServiceContext } from '../../../platform/context';
 import type { Journal } from './journal';
 
 export type TrackerContext = Pick<ServiceContext, 'clock' | 'clusterId' | 'events' | 'generation'> & {
-  readonly getIncidentFacts: () => Omit<Evidence, 'checks' | 'isLeader' | 'self'>;
+  readonly getIncidentFacts: () => Omit<Evidence, 'checks' | 'isLeader' | 'members' | 'self'>;
 };
 
+/** The time alone can change an incident for this long after its last change. */
+const UNSETTLED_MS = 65_000;
 const RECENT_EVENTS = 20;
 const EVENTS_TIMEOUT_MS = 1_000;
 /** These events say what Quorate has done about a fault of a host or of the replicated storage. */
@@ -32,11 +37,13 @@ const ACTION_TEXTS: Partial<Record<EventType, (event: QuorateEvent) => string>> 
   'storage.daemon-restarted': ({ subject, detail }) => `On ${subject}, ${detail}.`,
 };
 
+type Leadership = { readonly hasLeader: boolean; readonly downtime: Downtime | null };
+
 export const createTracker = (context: TrackerContext, journal: Journal) => {
   const { clock } = context;
   const startedAtMs = clock.monotonic();
-  /** When this replica first had each of its current diagnoses. */
-  let observedAtMs = new Map<string, number>();
+  /** When this replica first saw each part fail that still does. */
+  let observedAtMs = new Map<Part, number>();
   let isUnsettled = false;
   let actions: { readonly eventId: string | null; readonly list: PlanView['actions'] } = {
     eventId: null,
@@ -61,7 +68,7 @@ export const createTracker = (context: TrackerContext, journal: Journal) => {
     readActions: async ({ lastEventId }: ClusterStatus, signal: AbortSignal): Promise<void> => {
       const isNeeded = journal
         .incidents()
-        .some(({ untilMs, scope }) => untilMs === null && (scope.areas.includes('storage') || scope.hosts.length > 0));
+        .some((it) => it.untilMs === null && (isAboutInfrastructure(it) || it.vms.length > 0));
       if (!isNeeded || lastEventId === actions.eventId) return;
       const { events } = await context.events.list({ limit: RECENT_EVENTS }, withTimeout(signal, EVENTS_TIMEOUT_MS));
       const list = events.flatMap((event) => {
@@ -71,7 +78,7 @@ export const createTracker = (context: TrackerContext, journal: Journal) => {
       });
       actions = { eventId: lastEventId, list: list.reverse() };
     },
-    plan: (status: ClusterStatus, hasLeader: boolean): IncidentStep[] => {
+    plan: (status: ClusterStatus, { hasLeader, downtime }: Leadership): IncidentStep[] => {
       const nowMs = clock.now();
       const incidents = journal.incidents();
       const evidence = {
@@ -80,11 +87,18 @@ export const createTracker = (context: TrackerContext, journal: Journal) => {
         checks: status.healthChecks.filter(
           ({ code, severity }) => severity !== 'info' && !(code === 'NO_QUORUM' && hasLeader),
         ),
+        members: status.members,
         self: status.servedBy.name,
         isLeader: status.leaderId === status.servedBy.memberId,
       };
-      const diagnoses = diagnose(evidence, incidents, nowMs);
-      observedAtMs = new Map(diagnoses.map(({ scope: { key } }) => [key, observedAtMs.get(key) ?? clock.monotonic()]));
+      const monotonicMs = clock.monotonic();
+      const getObservedAtMs = (part: Part): number => observedAtMs.get(part) ?? monotonicMs;
+      const findings = listFindings(evidence, (part) => nowMs - (monotonicMs - getObservedAtMs(part)));
+      observedAtMs = new Map(findings.map(({ part }) => [part, getObservedAtMs(part)]));
+      const diagnoses = diagnose({ findings, incidents, topology: evidence, downtime, nowMs });
+      journal.setChecks(
+        new Map(diagnoses.flatMap(({ incidents: [it], findings }) => (it && findings.length > 0 ? [[it.id, toChecks(findings)]] : []))),
+      );
       const view: PlanView = {
         nowMs,
         status,
@@ -93,12 +107,12 @@ export const createTracker = (context: TrackerContext, journal: Journal) => {
         incidents,
         restarts: evidence.restarts,
         actions: actions.list,
-        getObservedMs: (key) => clock.monotonic() - (observedAtMs.get(key) ?? clock.monotonic()),
+        published: evidence.published,
         createId: (key) => createId(key, incidents),
       };
       isUnsettled =
         diagnoses.some((diagnosis) => diagnosis.incidents.length === 0) ||
-        incidents.some(({ updatedMs }) => isWithin(2 * SETTLE_MS, updatedMs, nowMs));
+        incidents.some((it) => isRecovered(it) || isWithin(UNSETTLED_MS, it.updatedMs, nowMs));
       return planSteps(view, diagnoses);
     },
   };

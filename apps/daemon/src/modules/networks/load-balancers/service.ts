@@ -6,7 +6,7 @@ import { networkKind } from '@quorate/core/api/networks';
 import { getVirtualIpAddresses } from '@quorate/core/config/virtual-ip';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { PublishedFacts } from '@quorate/core/health/catalog';
-import { type LoadBalancerSpec, planBackends } from '@quorate/core/networks/load-balancer';
+import { type LoadBalancerSpec, listBackends, planBackends } from '@quorate/core/networks/load-balancer';
 import type { NetworkPlan } from '@quorate/core/networks/network';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import type { Condition, Metadata } from '@quorate/core/resources/metadata';
@@ -25,7 +25,7 @@ import {
   type LoadBalancersStore,
   loadBalancerResource,
 } from '../../resources/definitions/load-balancer';
-import { createVmsStore } from '../../resources/definitions/vm';
+import { createVmsStore, type VmResource } from '../../resources/definitions/vm';
 import { planAddress, requireFreeNameAndPort } from './conflicts';
 import { type ClusterView, describeLoadBalancer, renderLoadBalancerMetrics } from './describe';
 import { createMonitor, type MonitorContext } from './monitor';
@@ -82,7 +82,7 @@ export const startLoadBalancersService = (context: Context, deps: Deps) => {
     const hasPublishedPort = balancers.some(({ value }) => value.spec.published !== null);
     const holders = hasPublishedPort ? deps.nodes().filter((node) => node.isReplica && node.isAlive) : [];
     deps.preferVirtualIpHolders(holders.map(({ name }) => name));
-    deps.publishProblems({ LOAD_BALANCER_UNHEALTHY: findProblems(store.cache) });
+    deps.publishProblems({ LOAD_BALANCER_UNHEALTHY: findProblems(store.cache, vms.cache.all()) });
     const isLeader = observer.feed.get().members.some((member) => member.isSelf && member.isLeader);
     if (balancers.length > 0 && isLeader && gate.isOpen()) await monitor(getCluster(), signal);
   };
@@ -125,11 +125,15 @@ export const startLoadBalancersService = (context: Context, deps: Deps) => {
 };
 
 /** A single backend that is down is not a problem, because a load balancer exists to tolerate that. */
-const findProblems = (cache: LoadBalancersStore['cache']): PublishedFacts['LOAD_BALANCER_UNHEALTHY'] =>
-  cache.all().flatMap(({ name }) => {
-    const { conditions, report } = cache.status(name);
+const findProblems = (cache: LoadBalancersStore['cache'], vms: readonly VmResource[]) =>
+  cache.all().flatMap((balancer): PublishedFacts['LOAD_BALANCER_UNHEALTHY'] => {
+    const { conditions, report } = cache.status(balancer.name);
     const ready = conditions.find(({ type }) => type === 'Ready');
-    return ready && (ready.status === 'false' || report?.nodeErrors.length) ? [{ name, reason: ready.message }] : [];
+    if (ready === undefined || (ready.status !== 'false' && !report?.nodeErrors.length)) return [];
+    const selected = new Set(listBackends(balancer, vms).map(({ vm }) => vm));
+    const backends = vms.filter(({ name, value }) => selected.has(name) && value.desired === 'running');
+    const hosts = new Set([...backends.map(({ value }) => value), ...(report?.nodeErrors ?? [])].map(({ node }) => node));
+    return [{ name: balancer.name, reason: ready.message, vms: backends.map(({ name }) => name), hosts: [...hosts] }];
   });
 
 const toDemand = ({ published }: LoadBalancerSpec) => ({

@@ -35,12 +35,12 @@ beforeEach(() => {
 
 it('reports an image after two consecutive checks without a copy, until a copy is found', async () => {
   expect(await findUnavailable(signal)).toEqual([]);
-  expect(await findUnavailable(signal)).toEqual([{ image: 'golden', canDownload: false, isCertain: true }]);
+  expect(await findUnavailable(signal)).toEqual([{ image: 'golden', canDownload: false, silentHosts: [] }]);
   copies = { n1: 'missing', n2: 'stored' };
   expect(await findUnavailable(signal)).toEqual([]);
   copies = { n1: 'missing', n2: 'unreachable' };
   expect(await findUnavailable(signal)).toEqual([]);
-  expect(await findUnavailable(signal)).toEqual([{ image: 'golden', canDownload: false, isCertain: false }]);
+  expect(await findUnavailable(signal)).toEqual([{ image: 'golden', canDownload: false, silentHosts: ['n2'] }]);
 });
 
 it('calls only the node that had the copy, and finds a copy that has moved', async () => {
@@ -62,5 +62,5 @@ it('ignores replicated and unfinished images, and marks an image that can be dow
     { ...GOLDEN, name: 'debian', url: 'https://example.net/debian.qcow2', isUrlComplete: true },
   ];
   await findUnavailable(signal);
-  expect(await findUnavailable(signal)).toEqual([{ image: 'debian', canDownload: true, isCertain: true }]);
+  expect(await findUnavailable(signal)).toEqual([{ image: 'debian', canDownload: true, silentHosts: [] }]);
 });

@@ -14,7 +14,7 @@ import type { NodeVolume } from './volume-transfer';
 /** A directory in which a base image may be stored. `node` is null for the directory of a shared pool. */
 export type PoolDirectory = { readonly pool: string; readonly node: string | null };
 /** `copy` is null if the directory has no base image, and undefined if none of its nodes responded. */
-type Lookup = PoolDirectory & { readonly copy: NodeVolume | null | undefined };
+type Lookup = PoolDirectory & Pick<Directory, 'via'> & { readonly copy: NodeVolume | null | undefined };
 
 const LOOKUP_TIMEOUT_MS = 5_000;
 const CONCURRENT_LOOKUPS = 16;
@@ -40,7 +40,7 @@ export const lookUpCopies = async function* (
       return sizeBytes === null ? null : { node, volume };
     }).catch(() => undefined);
     signal.throwIfAborted();
-    return { pool: directory.pool, node: directory.node, copy };
+    return { pool: directory.pool, node: directory.node, via: directory.via, copy };
   };
   for (let start = 0; start < directories.length; start += CONCURRENT_LOOKUPS)
     yield* await Promise.all(directories.slice(start, start + CONCURRENT_LOOKUPS).map(lookUp));
@@ -82,13 +82,13 @@ export const createUnavailableImageFinder = (deps: PoolsDeps) => {
   const search = async (image: ReadyImage, signal: AbortSignal) => {
     const last = lastFound.get(image.name);
     const isLast = ({ pool, node }: PoolDirectory) => pool === last?.pool && node === last.node;
-    let isCertain = true;
+    const silentHosts = new Set<string>();
     for (const isSelected of [isLast, (directory: PoolDirectory) => !isLast(directory)])
       for await (const lookup of lookUpCopies(deps, { image, isSelected }, signal)) {
-        if (lookup.copy) return { found: lookup, isCertain };
-        isCertain &&= lookup.copy === null;
+        if (lookup.copy) return { found: lookup, silentHosts: [] };
+        if (lookup.copy !== null) for (const node of lookup.via) silentHosts.add(node);
       }
-    return { found: null, isCertain };
+    return { found: null, silentHosts: [...silentHosts].sort() };
   };
   return async (signal: AbortSignal): Promise<PublishedFacts['IMAGE_UNAVAILABLE']> => {
     const unavailable: PublishedFacts['IMAGE_UNAVAILABLE'][number][] = [];
@@ -96,10 +96,10 @@ export const createUnavailableImageFinder = (deps: PoolsDeps) => {
     for (const { value } of (await deps.store.images.read(signal)).all()) {
       const image = value.phase === 'ready' && value.file === null ? toReadyImage(value) : null;
       if (!image) continue;
-      const { found, isCertain } = await search(image, signal);
+      const { found, silentHosts } = await search(image, signal);
       nowFound.set(image.name, found);
       if (found === null && lastFound.get(image.name) === null)
-        unavailable.push({ image: image.name, canDownload: value.isUrlComplete === true, isCertain });
+        unavailable.push({ image: image.name, canDownload: value.isUrlComplete === true, silentHosts });
     }
     lastFound = nowFound;
     return unavailable;
