@@ -160,6 +160,12 @@ describe('chooseTargets', () => {
     ).toMatchObject([{ kind: 'endpoint' }, {}, {}]);
   });
 
+  it('advises starting the daemon if this host has no admin socket', async () => {
+    await expect(chooseTargets({}, ['/nonexistent/admin.sock'])).rejects.toMatchObject({
+      hint: expect.stringContaining('systemctl status quorated'),
+    });
+  });
+
   it('suggests options if no target is available', async () => {
     const { status: exit, err } = await runCommand(['cluster', 'status']);
     expect([exit, err]).toEqual([69, expect.stringContaining('--endpoint https://HOST:8080 --token-file FILE')]);

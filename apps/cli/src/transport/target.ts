@@ -52,9 +52,17 @@ export const chooseTargets = async (
   if (choice.endpoints !== undefined) return parseEndpoints(choice.endpoints);
   const found = await firstAccessible(defaultSockets);
   if (found !== null) return [{ kind: 'socket', path: found }];
+  const paths = defaultSockets.join(', ');
+  const otherWays = 'sign in with "quorate login", or use --endpoint https://HOST:8080 --token-file FILE.';
+  // The daemon removes its socket when it stops.
+  if ((await Promise.all(defaultSockets.map(isMissing))).every(Boolean))
+    throw new AppError('DAEMON_UNREACHABLE', {
+      message: `no endpoint is configured, and quorated has no admin socket on this host (${paths})`,
+      hint: `If this host is a replica, check its daemon with "systemctl status quorated", and start it if it is stopped. Otherwise, ${otherWays}`,
+    });
   throw new AppError('DAEMON_UNREACHABLE', {
-    message: `no endpoint is configured, and this user cannot access a local admin socket (${defaultSockets.join(', ')})`,
-    hint: 'Run the command as root on a replica, sign in with "quorate login", or use --endpoint https://HOST:8080 --token-file FILE.',
+    message: `no endpoint is configured, and this user cannot access a local admin socket (${paths})`,
+    hint: `Run the command as root, ${otherWays}`,
   });
 };
 
@@ -92,3 +100,10 @@ const firstAccessible = async (paths: readonly string[]): Promise<string | null>
   }
   return null;
 };
+
+/** Returns false for a socket in a directory that this user cannot enter. */
+const isMissing = (socket: string): Promise<boolean> =>
+  access(socket).then(
+    () => false,
+    ({ code }: NodeJS.ErrnoException) => code === 'ENOENT',
+  );
