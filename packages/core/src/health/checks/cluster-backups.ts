@@ -81,23 +81,28 @@ export const clusterBackupChecks = {
       subject: replica,
     }),
   }),
-  BACKUP_FAILING: defineCheck<FailureFacts>({
+  /** The replicas share one policy, so those with the same error code have one cause. The details are those of `name`. */
+  BACKUP_FAILING: defineCheck<FailureFacts & { readonly others: readonly string[] }>({
     guide: 'guides/cluster-backups#troubleshooting',
     action: 'show-cluster-backups',
-    example: { name: 'quorate-1', message: 'm', failuresInRow: 1, agoMs: 1 },
-    find: ({ backups, nowMs }) => backups.failing.map((failure) => withAge(failure, nowMs)),
+    example: { name: 'quorate-1', others: [], message: 'm', failuresInRow: 1, agoMs: 1 },
+    find: ({ backups: { failing }, nowMs }) =>
+      failing.flatMap((failure) => {
+        const [first, ...others] = failing.filter(({ code }) => code === failure.code);
+        return failure === first ? [{ ...withAge(failure, nowMs), others: others.map(({ name }) => name) }] : [];
+      }),
     about: ({ subject }) => ({
       part: CLUSTER_BACKUPS,
       needs: [toPart('quorum'), ...(subject ? [toPart('replica', subject), toPart('disk-space', subject)] : [])],
     }),
-    describe: ({ name, hint, ...failure }) => ({
+    describe: ({ name, others, hint, ...failure }) => ({
       severity: 'warning',
-      title: `Cluster backups are failing on ${name}.`,
+      title: `Cluster backups are failing on ${formatList([name, ...others])}.`,
       impact:
         'New changes are not backed up until a backup succeeds. Quorate retries automatically, with increasing delays.',
-      evidence: describeFailure(failure),
+      evidence: `${others.length === 0 ? '' : `${name}: `}${describeFailure(failure)}`,
       remedy: advice`${hint ?? advice`Run ${step('show-cluster-backups')} to see the cause and how to fix it.`} Afterward, run ${step('back-up-cluster', null, `--replica ${name}`)} to test the fix.`,
-      subject: name,
+      subject: others.length === 0 ? name : null,
     }),
   }),
   /** `age` is null if the backups would be recent enough. `gone` names the removed replicas that have newer ones. */

@@ -26,6 +26,11 @@ type StateDeps = {
 };
 type FollowUpStates = Pick<BackupState, 'offSite' | 'ping'>;
 
+/**
+ * These errors describe the control plane, which has its own checks. As a replica's failure, they would outlast the outage
+ * until that replica's next backup, although another replica may create the next ones.
+ */
+const OUTAGE_CODES: readonly string[] = ['NO_QUORUM', 'NO_LEADER'];
 /** Free space is published again only after it changes by more than this fraction. */
 const FREE_SPACE_TOLERANCE = 0.1;
 
@@ -64,19 +69,21 @@ export const createLocalBackupState = (
       state = { ...state, lastSuccessAtMs: clock.now(), lastFailure: null, failuresInRow: 0 };
     },
     failed: ({ code, message, hint, steps }: AppError): void => {
+      if (OUTAGE_CODES.includes(code)) return;
       state = {
         ...state,
         lastFailure: { atMs: clock.now(), code, message, hint, ...stepsOf({ steps }) },
         failuresInRow: state.failuresInRow + 1,
       };
     },
-    /** Records a problem that does not count as a failed backup. Returns false if the problem is already recorded. */
+    /** Records a problem that does not count as a failed backup. Returns false if nothing was recorded. */
     recordProblem: ({ code, message, hint, steps }: AppError): boolean => {
+      if (OUTAGE_CODES.includes(code)) return false;
       if (state.lastFailure?.code === code && state.lastFailure.message === message) return false;
       state = { ...state, lastFailure: { atMs: clock.now(), code, message, hint, ...stepsOf({ steps }) } };
       return true;
     },
-    /** Clears the last failure after a problem with the backup directory is resolved. */
+    /** Clears the last failure after its cause is resolved. */
     clearFailure: (): void => {
       state = { ...state, lastFailure: null, failuresInRow: 0 };
     },
