@@ -330,7 +330,7 @@ const createReplicaObserver = (
         jobBacklog: pendingWork.highBacklog(),
         keyShare: pendingWork.highKeyShare(),
         ...deps.lineage(),
-        etcdRestarting: describeRestart(deps.supervisorState()),
+        ...describeSupervisor(deps.supervisorState()),
         ...reported.getFacts(),
         published: { ...reported.getPublished(), ...pendingWork.failedJobs() },
         links: sampler.links(),
@@ -391,5 +391,8 @@ const createUrlGetters = ({ feed, formerUrls }: Observer, host: Host, config: Ru
     [...new Set([...feed.get().replicaUrls, ...extra])].filter((url) => url !== host.urls.replica),
 });
 
-const describeRestart = (state: SupervisorState | null): ClusterFacts['etcdRestarting'] =>
-  state?.phase === 'restarting' ? { restarts: state.restarts, reason: state.reason, remedy: state.remedy } : null;
+const describeSupervisor = (state: SupervisorState | null): Pick<ClusterFacts, 'etcdRestarting' | 'isRecovering'> => ({
+  etcdRestarting:
+    state?.phase === 'restarting' ? { restarts: state.restarts, reason: state.reason, remedy: state.remedy } : null,
+  isRecovering: state?.phase === 'stopped' && state.reason === 'recovery-in-progress',
+});

@@ -2,7 +2,9 @@
  * Decides whether an etcd version can run on the data that another version wrote. The daemon reads the facts from
  * etcd's database, and checks them before it starts or upgrades etcd.
  */
+
 import * as z from 'zod';
+import { joinWithAnd } from '../text/format';
 import { compareNatural } from '../text/natural-order';
 import { MemberIdSchema } from './member';
 import recommendedEtcd from './recommended-etcd.json' with { type: 'json' };
@@ -68,7 +70,7 @@ export const evaluateEtcdChange = ({ servedBy, next, data }: EtcdChange): EtcdVe
   return {
     kind: 'refused',
     reason: 'records',
-    message: `the database of this replica, written by etcd ${servedBy ?? 'before 3.5.26'}, still lists ${staleRecords.join(' and ')}, and etcd ${next} would use these outdated records`,
+    message: `the database of this replica, written by etcd ${servedBy ?? 'before 3.5.26'}, still lists ${joinWithAnd(staleRecords)}, and etcd ${next} would use these outdated records`,
     fix: `Install etcd ${MIN_RECOMMENDED_ETCD} or a newer 3.5 release${removed.length === 0 ? ', or 3.6,' : ''} on every replica first. That version corrects the records within seconds. Then upgrade to etcd ${next}.`,
   };
 };

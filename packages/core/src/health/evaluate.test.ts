@@ -213,6 +213,14 @@ describe('evaluateHealthChecks', () => {
       ],
     ],
     [
+      'a quorum recovery',
+      {
+        quorum: reportQuorum(threeVoters.map((voter) => ({ ...voter, up: false }))),
+        isRecovering: true,
+      },
+      ['NO_QUORUM critical: the recovery has stopped etcd on this host'],
+    ],
+    [
       'two of three switching to restored data',
       {
         members: [member('n0'), ...threeVoters.slice(1).map((voter) => ({ ...voter, phase: 'catching-up' as const }))],
@@ -272,6 +280,22 @@ describe('evaluateHealthChecks', () => {
         },
       },
       ['BACKUP_FAILING warning: the disk of /b is full; failed 3 times in a row, most recently 2 min ago'],
+    ],
+    [
+      'backups that fail on several replicas for one reason',
+      {
+        backups: {
+          ...NO_BACKUPS,
+          failing: ['n1', 'n2'].map((name) => ({
+            name,
+            code: 'BACKUP_DIR_UNUSABLE',
+            message: 'cannot use /b',
+            failuresInRow: 1,
+            atMs: NOW - 120_000,
+          })),
+        },
+      },
+      ['BACKUP_FAILING warning: n1: cannot use /b; failed once, most recently 2 min ago'],
     ],
     [
       'backups that are too old',

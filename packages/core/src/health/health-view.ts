@@ -94,6 +94,8 @@ export type HealthView = {
     readonly detail: string;
     readonly hasOther: boolean;
   }[];
+  /** True while a quorum recovery keeps this replica's etcd stopped. */
+  readonly isRecovering?: boolean;
   /** Set if this replica is the survivor of a quorum recovery. */
   readonly recovered: { readonly atMs: number; readonly fromGeneration: number } | null;
   /** The replicas that run another generation of this cluster while this generation also has quorum (split brain). */

@@ -8,6 +8,7 @@ import type { MemberRole } from '../cluster/member';
 import { ELECTION_PER_ROUND_TRIP, FSYNC_PER_HEARTBEAT, TIMER_PROFILES, type Timers } from '../cluster/timers';
 import { advice, step } from '../steps/advice';
 import { normalizeUrl } from '../text/address';
+import { joinWithAnd } from '../text/format';
 import { failCheck, passCheck, warnCheck } from './check-result';
 import type { Versions } from './wire';
 
@@ -121,7 +122,7 @@ export const evaluateVoters = ({
       ...common,
       detail: voters === 1 ? 'the only voter is reachable' : `all ${voters} voters are reachable`,
     });
-  const names = down.join(' and ');
+  const names = joinWithAnd(down);
   return failCheck({
     ...common,
     detail: `${names} ${down.length === 1 ? 'is' : 'are'} unreachable, and etcd adds a member only when all ${voters} voters are reachable`,

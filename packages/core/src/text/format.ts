@@ -44,3 +44,7 @@ export const formatElapsed = (ms: number): string => {
 
 /** Converts the first letter to uppercase. */
 export const capitalize = (text: string): string => text.slice(0, 1).toUpperCase() + text.slice(1);
+
+/** Joins all items for a sentence, such as "a, b and c". */
+export const joinWithAnd = (items: readonly string[]): string =>
+  items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1)}`;

@@ -45,13 +45,14 @@ export const startMonitoringModule = (
     typeof startComputeHealth | typeof startComputeHistory | typeof startReadinessChecks | typeof createMetricsService
   >,
   { alerts, diagnostics, history }: MonitoringModule,
-  { nodes, storage: { pools }, moduleMetrics }: StartDeps,
+  { nodes, storage: { pools, readReplicatedPool }, moduleMetrics }: StartDeps,
 ) => {
   const { links } = nodes;
   const health = startComputeHealth(context, {
     links,
     listNodes: nodes.lastOrAll,
     listPools: pools.known,
+    readReplicatedPool,
     findUnavailableImages: pools.findUnavailableImages,
   });
   startReadinessChecks(context, { links, nodes: nodes.lastOrNone });

@@ -41,6 +41,7 @@ export const startStorageModule = (
   return {
     pools,
     catalogs,
+    readReplicatedPool: storageGuards.readPool,
     jobKinds: [...pools.kinds, ...catalogs.kinds],
     services: { imageCatalogs: catalogs.api, images: pools.images, pools: pools.pools },
   };

@@ -116,6 +116,7 @@ const startHealth = (state: { nowMs: number; isNodeTrusted: boolean; searchPath:
     links: { connectedNodes: () => [] } as never,
     listNodes: async () => [{ ...node, isTrusted: state.isNodeTrusted }, replica] as unknown as NodeInfo[],
     listPools: async () => state.pools ?? [],
+    readReplicatedPool: async () => null,
     findUnavailableImages: async () => [],
   });
   const loop = runLoop.mock.calls.find(([{ name }]) => name === 'compute-health')?.[0];

@@ -39,8 +39,9 @@ export const QuorumBanner = ({ status }: { readonly status: ClusterStatus }) => 
   const { voters, needed, reachable } = status.quorum;
   const down = status.members.filter((member) => member.role === 'voter' && !isUp(member)).map(memberLabel);
   const healthCheck = status.healthChecks.find(({ code }) => code === 'NO_QUORUM');
-  // Neither starting a replica nor disaster recovery helps when all the replicas that are needed are running.
-  if (healthCheck && (reachable >= needed || (voters === 1 && status.servedBy.role === 'voter')))
+  const isOwnEtcdDown = status.members.some((member) => member.isSelf && member.role === 'voter' && !isUp(member));
+  // Starting a host does not help if enough are running, or if this host's own etcd is stopped, as during a recovery.
+  if (healthCheck && (reachable >= needed || isOwnEtcdDown || (voters === 1 && status.servedBy.role === 'voter')))
     return (
       <StatusMessage topic="outage" tone="critical" role="alert" title={healthCheck.title}>
         <p>

@@ -72,11 +72,22 @@ export const VM_STATE_DISPLAY: Readonly<Record<VmState, StateDisplay>> = {
   },
 };
 
-/** Explains what happens to a VM that was running when its node stopped responding. */
-export const describeUnreachableVm = ({ ha, powerState }: Pick<Vm['spec'], 'ha' | 'powerState'>): string | undefined =>
-  ha && powerState !== 'stopped'
+/**
+ * Explains what happens to a VM that was running when its node stopped responding.
+ *
+ * @param isHostDown - True while the check `HOST_DOWN` fails for the VM's host, by which incidents also call a VM down.
+ */
+export const describeUnreachableVm = (
+  { ha, powerState }: Pick<Vm['spec'], 'ha' | 'powerState'>,
+  isHostDown: boolean,
+): string => {
+  const restarts = ha && powerState !== 'stopped';
+  if (isHostDown) return `The VM is down until ${restarts ? 'HA restarts it on another host' : 'its host returns'}.`;
+  const outlook = restarts
     ? 'As soon as the VM can no longer run on its host, it is restarted on another host, if possible.'
-    : VM_STATE_DISPLAY.unknown.meaning;
+    : 'VMs keep running if only the Quorate daemon on their host is stopped or unreachable.';
+  return `The VM cannot be reached, and may be down. ${outlook}`;
+};
 
 /** Says what an outage does to an HA VM in this pool. `isSelfFencing` comes from the status of a running VM. */
 export const describeFencing = (pool: Pool | undefined, isSelfFencing = false): string => {

@@ -14,6 +14,7 @@ import { JobFailure, JobNotice } from '../../components/compute-components';
 import { ConfirmDialog } from '../../components/confirm-dialog';
 import { Help } from '../../components/help';
 import { capitalizeSentence, formatBytes } from '../../lib/format';
+import { useLive } from '../../lib/live/live-context';
 import { Button } from '../../ui/button';
 import { Notice } from '../../ui/notice';
 import { RestoreNotice } from './backups/restore-notice';
@@ -41,8 +42,9 @@ const UnmetSpecNotice = ({ vm, actions }: VmPanelProps) => {
   );
 };
 
-const describeSilence = ({ spec, status: { state, detail } }: Vm): string | undefined => {
-  if (state === 'unknown' || (isProcessState(state) && hasProcess(state))) return describeUnreachableVm(spec);
+const describeSilence = ({ spec, status: { state, detail } }: Vm, isHostDown: boolean): string | undefined => {
+  if (state === 'unknown' || (isProcessState(state) && hasProcess(state)))
+    return describeUnreachableVm(spec, isHostDown);
   return detail ? `${capitalizeSentence(detail).replace(/\.$/, '')}.` : undefined;
 };
 
@@ -50,13 +52,15 @@ export const VmNotices = ({ vm, actions }: VmPanelProps) => {
   const { task, failure, detail } = vm.status;
   const { label, tone, meaning } = VM_STATE_DISPLAY[vm.status.state];
   const restartProblem = findRestartProblem(vm.status);
+  const checks = useLive().status?.healthChecks ?? [];
+  const isHostDown = checks.some(({ code, subject }) => code === 'HOST_DOWN' && subject === vm.status.node);
   if (task) return <JobNotice key={task.jobId} jobId={task.jobId} title={describeRunningJob(task.kind)} hideFailure />;
   return (
     <>
       {vm.status.isStale && (
         <Notice tone="warning" role="status" title={`Host ${vm.status.node} is not responding`}>
           <p>
-            Last known state: {label}. {describeSilence(vm)}
+            Last known state: {label}. {describeSilence(vm, isHostDown)}
           </p>
         </Notice>
       )}

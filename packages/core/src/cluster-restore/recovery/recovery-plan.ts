@@ -8,7 +8,7 @@
 
 import { votesNeeded } from '../../cluster/quorum';
 import type { Check } from '../../plans/check';
-import { formatTime, pluralize } from '../../text/format';
+import { formatTime, joinWithAnd, pluralize } from '../../text/format';
 import { compareLogs, type SurvivorReport } from './survivor-report';
 
 /** The result of probing another member from this host. */
@@ -107,7 +107,7 @@ const describeLosses = (
   // A write needs a majority. If the missing voters are a minority, every acknowledged write is in a surviving log.
   if (missing.length >= votesNeeded(voters))
     losses.push(
-      `writes acknowledged only by ${missing.join(' and ')} after ${formatTime(local.lastWriteAtMs)}, the time of the last log write on ${local.memberName}`,
+      `writes acknowledged only by ${joinWithAnd(missing)} after ${formatTime(local.lastWriteAtMs)}, the time of the last log write on ${local.memberName}`,
     );
   return losses;
 };
@@ -198,7 +198,7 @@ const peerBlockers = ({ name, id, reachableAddresses, generation }: OtherMember,
     {
       id: 'other-members',
       verdict: 'fail',
-      detail: `${label} is still responding at ${reachableAddresses.join(' and ')}`,
+      detail: `${label} is still responding at ${joinWithAnd(reachableAddresses)}`,
       fix: `Stop quorated on ${label} to prevent split brain.`,
     },
   ];

@@ -3,7 +3,7 @@
 import { type Placement, toPart, toSymptom } from '../../incidents/parts';
 import type { NetworkFault } from '../../nodes/network-faults';
 import { advice, joinAdvice, step } from '../../steps/advice';
-import { pluralize } from '../../text/format';
+import { joinWithAnd, pluralize } from '../../text/format';
 import { definePublishedCheck, type PublishedFactsOf } from '../declaration';
 import { describeFirst, formatList, shorten } from '../format-list';
 
@@ -122,7 +122,7 @@ export const networkChecks = {
         'Guests cannot reach outside hosts whose addresses are in their subnet. If two networks of a VM share their proxy addresses, port forwards, load balancers and tunnels reach the VM in only one of them.',
       evidence: describeFirst(conflicts, (entry) =>
         'vm' in entry
-          ? `${entry.vm} in ${entry.networks.join(' and ')}, which share their proxy addresses`
+          ? `${entry.vm} in ${joinWithAnd(entry.networks)}, which share their proxy addresses`
           : `network ${entry.network} (${entry.cidr}) overlaps with ${entry.route} on ${entry.node}`,
       ),
       remedy: advice`Create another network with ${step('create-network', null, 'NAME')}, and move the NICs there with ${step('edit-vm-nic')}. A new network gets its own proxy addresses if its project has fewer than 16 overlay networks.`,
@@ -201,7 +201,7 @@ export const describeNetworkFault = (
   const link = `The ${networks.length === 1 ? networks[0] : 'network'} link`;
   const [singular, plural] = FAULT_TEXTS[fault];
   if (owners.length > 1) return `${link}s of ${formatList(owners)} ${plural}`;
-  return `${link} ${hosts.length === 2 ? 'between' : 'of'} ${hosts.join(' and ')} ${singular}`;
+  return `${link} ${hosts.length === 2 ? 'between' : 'of'} ${joinWithAnd(hosts)} ${singular}`;
 };
 
 /** If the own links of several hosts have the same fault, the cause is their switch. */

@@ -32,6 +32,7 @@ export const poolChecks = {
       readonly freeBytes: number;
       readonly totalBytes: number;
       readonly isFull: boolean;
+      readonly storesFiles?: boolean;
     }
   >({
     guide: 'guides/storage-pools#health-checks',
@@ -41,14 +42,27 @@ export const poolChecks = {
     describe: (directories) => ({
       severity: directories.some(({ isFull }) => isFull) ? 'critical' : 'warning',
       title: `${countPools(directories)} nearly full.`,
-      impact:
-        'VM disks grow as guests write to them. When a storage pool is full, the VMs that write to it are paused.',
+      impact: joinAdvice([
+        'VM disks grow as guests write to them.',
+        ...listKinds(directories).map((storesFiles) =>
+          storesFiles
+            ? 'When a storage pool is full, the VMs that write to it are paused.'
+            : 'When a Ceph pool is full, the VMs that write to it hang.',
+        ),
+      ]),
       evidence: describeFirst(
         directories,
         (entry) =>
           `${describeDirectory(entry)} has ${formatBytes(entry.freeBytes)} of ${formatBytes(entry.totalBytes)} free`,
       ),
-      remedy: advice`Enlarge the file system, delete VMs, snapshots or VM backups that you do not need, or migrate VMs to another pool. Deleted VM backups keep their space until root runs "quorated backup purge --vms". Run ${step('show-pool', null, 'NAME')} to see what uses the space.`,
+      remedy: joinAdvice([
+        ...listKinds(directories).map((storesFiles) =>
+          storesFiles
+            ? 'Enlarge the file system, delete VMs, snapshots or VM backups that you do not need, or migrate VMs to another pool. Deleted VM backups keep their space until root runs "quorated backup purge --vms".'
+            : 'Add capacity to Ceph, raise the quota of the Ceph pool, or delete VMs or snapshots that you do not need.',
+        ),
+        advice`Run ${step('show-pool', null, 'NAME')} to see what uses the space.`,
+      ]),
     }),
   }),
   POOL_UNUSABLE: definePublishedCheck<{
@@ -76,7 +90,7 @@ export const poolChecks = {
         'A host cannot start VMs from a storage pool that it cannot access, and its running VMs may hang or be paused. Its HA VMs wait too, unless another host can use the pool and the pool is on Ceph, NFS 4.1 or NFS 4.2.',
       evidence: describeFirst(directories, (entry) => `${describeDirectory(entry)}: ${shorten(entry.reason)}`),
       remedy: joinAdvice([
-        ...[...new Set(directories.map(({ storesFiles = true }) => storesFiles))].map((storesFiles) =>
+        ...listKinds(directories).map((storesFiles) =>
           !storesFiles
             ? advice`Check that the host can reach Ceph over the storage network. For replicated storage, ${step('show-storage')} shows the cause.`
             : "On the host, check that the pool's file system is mounted and responds, and that Quorate can access the directory.",
@@ -107,6 +121,11 @@ export const poolChecks = {
     }),
   }),
 };
+
+/** Returns the distinct values of `storesFiles`, which is false for a Ceph pool. */
+const listKinds = (pools: readonly { readonly storesFiles?: boolean }[]): boolean[] => [
+  ...new Set(pools.map(({ storesFiles = true }) => storesFiles)),
+];
 
 const countPools = (items: readonly PoolDirectory[]): string => {
   const pools = new Set(items.map(({ pool }) => pool));

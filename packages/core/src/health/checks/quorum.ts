@@ -22,23 +22,38 @@ export const quorumChecks = {
     readonly down: readonly string[];
     /** True if this replica is the only voter and its etcd does not respond. */
     readonly isOwnEtcd?: boolean;
+    readonly isRecovering?: boolean | undefined;
     /** This replica's name, if it reaches no other voter and those voters may have a quorum without it. */
     readonly isolatedName?: string | undefined;
   }>({
     guide: 'troubleshooting/lost-quorum',
     example: { voters: 3, needed: 2, reachable: 1, down: ['quorate-1', 'quorate-2'] },
     find: (view) => {
-      const { quorum, members } = view;
+      const { quorum, members, isRecovering } = view;
       if (quorum.voters === 0 || quorum.hasQuorum || isSwitchingToRestoredData(view)) return [];
       const self = members.find(({ isSelf }) => isSelf);
       const isOwnEtcd = quorum.voters === 1 && self?.role === 'voter' && !isUp(self);
       return [
-        { ...quorum, down: listDownVoters(view), isOwnEtcd, isolatedName: quorum.isIsolated ? self?.name : undefined },
+        {
+          ...quorum,
+          down: listDownVoters(view),
+          isOwnEtcd,
+          isRecovering,
+          isolatedName: quorum.isIsolated ? self?.name : undefined,
+        },
       ];
     },
     about: () => ({ part: toPart('quorum'), isDirect: true, graceMs: 0 }),
-    describe: ({ voters, needed, reachable, down, isOwnEtcd, isolatedName }) => {
+    describe: ({ voters, needed, reachable, down, isOwnEtcd, isRecovering, isolatedName }) => {
       const common = { severity: 'critical' } as const;
+      if (isRecovering)
+        return {
+          ...common,
+          title: 'The cluster cannot accept writes until its quorum recovery has finished.',
+          impact: 'Nothing can be changed during the recovery.',
+          evidence: 'the recovery has stopped etcd on this host',
+          remedy: 'Wait for the recovery to finish. Do not start the lost hosts in the meantime.',
+        };
       if (isOwnEtcd)
         return {
           ...common,

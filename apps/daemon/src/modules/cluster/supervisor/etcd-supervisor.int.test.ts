@@ -206,7 +206,7 @@ describe('stopping', () => {
     await supervisor.ready(NEVER);
     const { pid } = member.process();
     await Promise.all([supervisor.stop('replica-stopping'), supervisor.stop('replica-stopping')]);
-    expect(supervisor.state.get()).toEqual({ phase: 'stopped' });
+    expect(supervisor.state.get()).toMatchObject({ phase: 'stopped' });
     expect(await isProcessAlive(pid, null)).toBe(false);
     expect(spawned).toBe(1);
   });
@@ -218,7 +218,7 @@ describe('stopping', () => {
     const supervisor = supervise(member);
     await expect.poll(() => supervisor.process(), { timeout: 10_000 }).not.toBeNull();
     await supervisor.stop('replica-stopping');
-    expect(supervisor.state.get()).toEqual({ phase: 'stopped' });
+    expect(supervisor.state.get()).toMatchObject({ phase: 'stopped' });
     expect(await isProcessAlive(member.process().pid, null)).toBe(false);
   });
 
@@ -231,7 +231,7 @@ describe('stopping', () => {
     process.kill(member.process().pid, 'SIGKILL');
     await waitForPhase(supervisor, 'restarting');
     await supervisor.stop('replica-stopping');
-    expect(supervisor.state.get()).toEqual({ phase: 'stopped' });
+    expect(supervisor.state.get()).toMatchObject({ phase: 'stopped' });
   });
 
   it("rejects ready() with the abort reason when the caller's signal is aborted", async () => {

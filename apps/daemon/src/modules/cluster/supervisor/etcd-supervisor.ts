@@ -27,7 +27,7 @@ export type SupervisorState =
       readonly remedy: string | null;
       readonly lastLines: readonly string[];
     }
-  | { readonly phase: 'stopped' }
+  | { readonly phase: 'stopped'; readonly reason: EtcdStopReason }
   | { readonly phase: 'failed'; readonly error: AppError };
 
 export type SupervisorDeps = {
@@ -144,7 +144,7 @@ export const startEtcdSupervisor = (deps: SupervisorDeps): EtcdSupervisor => {
       stopping.abort(new AppError('STOPPING', { message: 'this replica is stopping' }));
       await child?.stop(options);
       await supervisionLoop;
-      state.set({ phase: 'stopped' });
+      state.set({ phase: 'stopped', reason });
     },
   };
 };

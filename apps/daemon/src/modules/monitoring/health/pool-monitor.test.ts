@@ -65,3 +65,12 @@ it('takes the space of a shared pool from a trusted node', async () => {
   expect(monitor.getProblems()).toEqual(NO_PROBLEMS);
   expect(monitor.listUsage()).toMatchObject([{ usedBytes: 50 }]);
 });
+
+it('leaves the space of the replicated storage to the checks of that storage', async () => {
+  const { monitor, responses, checkAfter } = setUp(true);
+  responses.set('n1', 5).set('n2', 5);
+  await checkAfter(0);
+  const [full] = monitor.getProblems().POOL_NEARLY_FULL;
+  expect(full).toBeDefined();
+  expect(monitor.getProblems(full?.pool)).toEqual(NO_PROBLEMS);
+});

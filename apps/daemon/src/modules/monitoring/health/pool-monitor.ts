@@ -119,8 +119,12 @@ export const createPoolMonitor = ({ links, clock }: MonitorDeps) => {
         const reason = state.space?.fileSystem && findProblem(state.space.fileSystem);
         return reason ? [{ pool: pool.name, node, reason }] : [];
       }),
-    /** Returns the current problems. A nearly full shared pool is listed once, and the fullest pool is first. */
-    getProblems: (): Pick<PublishedFacts, 'POOL_NEARLY_FULL' | 'POOL_UNUSABLE'> => {
+    /**
+     * Returns the current problems. A nearly full shared pool is listed once, and the fullest pool is first.
+     *
+     * @param replicatedPool - The pool of the replicated storage, which has its own checks for space.
+     */
+    getProblems: (replicatedPool?: string): Pick<PublishedFacts, 'POOL_NEARLY_FULL' | 'POOL_UNUSABLE'> => {
       const nearlyFull = new Map<string, PublishedFacts['POOL_NEARLY_FULL'][number]>();
       const unusable: PublishedFacts['POOL_UNUSABLE'][number][] = [];
       for (const { pool, node, state } of targets.values())
@@ -132,9 +136,10 @@ export const createPoolMonitor = ({ links, clock }: MonitorDeps) => {
             storesFiles: getPoolCapabilities(pool).storesFiles,
           });
       for (const { key, pool, isShared, node, space } of listMeasured()) {
-        if (evaluatePoolSpace(space) === 'fine') continue;
+        if (evaluatePoolSpace(space) === 'fine' || pool.name === replicatedPool) continue;
         const isFull = evaluatePoolSpace(space) === 'full';
-        const directory = { pool: pool.name, node: isShared ? null : node, ...space, isFull };
+        const { storesFiles } = getPoolCapabilities(pool);
+        const directory = { pool: pool.name, node: isShared ? null : node, ...space, isFull, storesFiles };
         if (!nearlyFull.get(pool.name)?.isFull) nearlyFull.set(isShared ? pool.name : key, directory);
       }
       const fullestFirst = [...nearlyFull.values()].sort(

@@ -47,6 +47,7 @@ type HealthDeps = {
   /** Returns the nodes, from memory once they are loaded. */
   readonly listNodes: (signal: AbortSignal) => Promise<readonly NodeInfo[]>;
   readonly listPools: (signal: AbortSignal) => Promise<readonly KnownPool[]>;
+  readonly readReplicatedPool: (signal: AbortSignal) => Promise<{ readonly name: string } | null>;
   readonly findUnavailableImages: (signal: AbortSignal) => Promise<PublishedFacts['IMAGE_UNAVAILABLE']>;
 };
 
@@ -85,8 +86,10 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
   );
   signal.addEventListener('abort', vms.subscribe(evaluateVms), { once: true });
   let haPools = new Set<string>();
+  let replicatedPool: string | undefined;
   const publishPools = coalesce(
-    () => publish({ ...poolMonitor.getProblems(), POOL_MOUNT_UNSAFE: poolMonitor.getUnsafeMounts(haPools) }),
+    () =>
+      publish({ ...poolMonitor.getProblems(replicatedPool), POOL_MOUNT_UNSAFE: poolMonitor.getUnsafeMounts(haPools) }),
     { everyMs: DEBOUNCE_MS, signal },
   );
 
@@ -109,6 +112,7 @@ export const startComputeHealth = (context: HealthContext, deps: HealthDeps) => 
     const resources = cache.all();
     // The cache returns the same array until a record changes.
     if (resources !== lastInputs[0] || !isDeepStrictEqual([nodes, pools, securityGroups], lastInputs.slice(1))) {
+      replicatedPool = (await deps.readReplicatedPool(runSignal))?.name;
       lastInputs = [resources, nodes, pools, securityGroups];
       // A node that is not ready has its own health check.
       const alive = new Set(nodes.filter(({ isAlive }) => isAlive).map(({ name }) => name));
