@@ -2,6 +2,7 @@
 
 import { basename } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { toQemuError } from '@quorate/core/vms/qemu-error';
 import { type ExecOptions, type ExecResult, exec } from '@quorate/kit/exec';
 import { abortOnHang } from '@quorate/kit/isolated-directories';
 import { open } from '@quorate/kit/isolated-fs';
@@ -200,5 +201,5 @@ export const toToolError = (result: ExecResult): AppError => {
     .replace(/^qemu-\w+: /gm, '')
     .trim()
     .replaceAll('\n', ' ');
-  return new AppError('QEMU_FAILED', { message: output.slice(0, 1_000) || message });
+  return toQemuError(output.slice(0, 1_000) || message);
 };

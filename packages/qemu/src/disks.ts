@@ -2,7 +2,9 @@
  * Queries, resizes and snapshots a VM's disks, through QMP while the VM is running and with qemu-img while it is
  * stopped.
  */
+
 import { AppError } from '@quorate/core/errors/app-error';
+import { toQemuError } from '@quorate/core/vms/qemu-error';
 import { exec } from '@quorate/kit/exec';
 import * as z from 'zod';
 import { withoutBackupPrefix } from './arguments';
@@ -79,7 +81,7 @@ export const requireWritable = async (disks: Disks): Promise<void> => {
 
 /** Converts a QEMU error message about a disk to POOL_FULL or QEMU_FAILED. */
 export const toDiskError = (message: string): AppError =>
-  new AppError(/No space left|quota exceeded/i.test(message) ? 'POOL_FULL' : 'QEMU_FAILED', { message });
+  /No space left|quota exceeded/i.test(message) ? new AppError('POOL_FULL', { message }) : toQemuError(message);
 
 /** Implements `OfflineDisk` with qemu-img. */
 export const openOfflineDisk = (disk: DiskLocation, { img, signal: stopping }: OfflineTools): OfflineDisk => {

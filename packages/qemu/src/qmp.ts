@@ -1,7 +1,9 @@
 /** A client for the QEMU Machine Protocol (QMP), which exchanges one JSON message per line. */
+
 import type { Socket } from 'node:net';
 import { AppError } from '@quorate/core/errors/app-error';
 import { tryOrNull } from '@quorate/core/errors/attempt';
+import { toQemuError } from '@quorate/core/vms/qemu-error';
 import { raceAbort } from '@quorate/kit/abort';
 import * as z from 'zod';
 
@@ -106,9 +108,7 @@ export const openQmp = (socket: Socket, { allowsOutOfBand = false } = {}): Qmp =
       const response = await (signal === undefined ? responsePromise : raceAbort(responsePromise, signal));
       if (response === null) throw exitedError();
       if (response.error !== undefined)
-        throw new AppError('QEMU_FAILED', {
-          message: `QEMU rejected the command "${command}": ${response.error.desc}`,
-        });
+        throw toQemuError(`QEMU rejected the command "${command}": ${response.error.desc}`);
       return response.return;
     } finally {
       clearTimeout(timer);

@@ -3,8 +3,8 @@
 import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { AppError } from '@quorate/core/errors/app-error';
 import { tryOrNull } from '@quorate/core/errors/attempt';
+import { toQemuError } from '@quorate/core/vms/qemu-error';
 import { SEED_BYTES } from '@quorate/core/vms/seed-calls';
 import type { Volume } from '@quorate/core/vms/vm';
 import { exec } from '@quorate/kit/exec';
@@ -92,8 +92,7 @@ const readFatFile = (image: Buffer, name: string): Buffer | null => {
 
 const convert = async (img: string, args: readonly string[], signal: AbortSignal): Promise<void> => {
   const { code, stderr } = await exec(img, ['convert', ...args], { signal, timeoutMs: 60_000 });
-  if (code !== 0)
-    throw new AppError('QEMU_FAILED', { message: `qemu-img could not convert a cloud-init seed: ${stderr.trim()}` });
+  if (code !== 0) throw toQemuError(`qemu-img could not convert a cloud-init seed: ${stderr.trim()}`);
 };
 
 const inTemporaryDirectory = async <T>(parent: string, use: (dir: string) => Promise<T>): Promise<T> => {

@@ -1,4 +1,5 @@
 /** Starts, stops, pauses and resets a VM's QEMU process. The caller must hold the VM's lock. */
+
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -8,6 +9,7 @@ import { needsClientRecords } from '@quorate/core/placement/devices';
 import { bootMemoryBytes } from '@quorate/core/vms/guest-memory';
 import { requireSourceIsOff } from '@quorate/core/vms/import-confirmation';
 import { hasPassthrough } from '@quorate/core/vms/passthrough';
+import { toQemuError } from '@quorate/core/vms/qemu-error';
 import type { ProcessState, VmIso, VmSpec } from '@quorate/core/vms/vm';
 import { findDisk } from '@quorate/core/vms/vm-disks';
 import { isTimeout, raceAbort, withTimeout } from '@quorate/kit/abort';
@@ -201,7 +203,7 @@ const explainFailure = async (
   const hasExited = activeRun === null || (await waitForProcessExit(activeRun.process, 200));
   if (!hasExited) return addQemuOutput(error, dir, 0);
   const reason = await describeExit(dir, { run: run.name, aliveAtBytes: 0 });
-  return new AppError('QEMU_FAILED', { message: `VM ${run.spec.name} failed to start: ${reason}` });
+  return toQemuError(`VM ${run.spec.name} failed to start: ${reason}`);
 };
 
 /** Cleans up after a failed start, and returns `error` for the caller to throw. */

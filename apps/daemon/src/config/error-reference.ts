@@ -69,6 +69,7 @@ const DETAIL_LINKS: readonly { readonly page: string; readonly codes: readonly E
   { page: 'guides/key-value-store.md#limits', codes: ['QUOTA_EXCEEDED'] },
   { page: 'guides/key-value-store.md#troubleshoot-files', codes: ['FILE_CORRUPT', 'FILE_UNAVAILABLE'] },
   { page: 'guides/virtual-machines.md#troubleshooting', codes: ['QEMU_MISSING', 'QEMU_FAILED', 'NODE_UNSCHEDULABLE'] },
+  { page: 'guides/tasks.md#if-storage-or-a-host-fails', codes: ['TASK_INTERRUPTED'] },
   { page: 'guides/labels.md#changes-that-need-your-consent', codes: ['CONSEQUENCES_NOT_ACCEPTED'] },
   { page: 'guides/vm-migration.md#planned-downtime', codes: ['DOWNTIME_NOT_ALLOWED', 'DRAIN_INCOMPLETE'] },
   { page: 'guides/nfs-and-ceph.md#high-availability-on-nfs', codes: ['POOL_UNSAFE_FOR_HA'] },

@@ -41,6 +41,10 @@ export const computeErrors = {
     ...conflict,
     remedy: advice`Do not reboot the host yet. Review the remaining VMs with ${step('drain-host', null, 'NAME --dry-run')}, and start the maintenance again.`,
   },
+  TASK_INTERRUPTED: {
+    ...conflict,
+    remedy: advice`A failover or a later request has ended the task. Check the VM with ${step('show-vm', null, 'NAME')}, and repeat the request if you still need it.`,
+  },
   QEMU_MISSING: { ...conflict, remedy: 'Run "sudo quorated node enable" on that host. The command installs QEMU.' },
   QEMU_FAILED: {
     http: 502,

@@ -25,7 +25,8 @@ export type AttemptEnd =
   | { readonly kind: 'succeeded'; readonly result: Json }
   /**
    * `isFinal` means that a retry cannot succeed. `retryAfterMs` is the minimum delay that a remote server asked for.
-   * `mustContinue` overrides `isFinal` and the limit on attempts, for a job that is partly done or partly undone.
+   * `mustContinue` overrides `isFinal` and the limit on attempts, for a job that is partly done, is partly undone, or
+   * waits for its storage.
    */
   | {
       readonly kind: 'failed';

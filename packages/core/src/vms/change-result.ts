@@ -4,6 +4,7 @@ import * as z from 'zod';
 import { errorChain, toAppError } from '../errors/app-error';
 import { listSteps, stepsOf } from '../steps/advice';
 import { StepSchema } from '../steps/step-schema';
+import { isStorageWait } from './transient-error';
 
 /** Absent for a plain start or stop. A reboot is a stop that turns into a start once it is applied. */
 const CauseSchema = z.enum(['failover', 'reboot']).optional();
@@ -35,6 +36,8 @@ export const ChangeResultSchema = z.object({
       message: ChangeErrorTextSchema,
       hint: ChangeErrorTextSchema,
       steps: z.array(ChangeStepSchema).max(MAX_CHANGE_STEPS).optional(),
+      /** True if the storage has not responded. While the change is retried, it counts as pending. */
+      isStorageWait: z.boolean().optional(),
     })
     .nullable(),
 });
@@ -49,5 +52,6 @@ export const toChangeError = (thrown: unknown): NonNullable<ChangeResult['error'
     message: errorChain(error).join(': ').slice(0, MAX_CHANGE_ERROR_LENGTH),
     hint: error.hint.slice(0, MAX_CHANGE_ERROR_LENGTH),
     ...stepsOf({ steps: steps.slice(0, MAX_CHANGE_STEPS) }),
+    ...(isStorageWait(error) && { isStorageWait: true }),
   };
 };

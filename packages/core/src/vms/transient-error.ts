@@ -11,3 +11,9 @@ export const isTransientError = ({ code, data }: AppError): boolean =>
   typeof data.isFinal === 'boolean'
     ? !data.isFinal
     : getErrorDefinition(code).http === 503 || TRANSIENT_CODES.includes(code);
+
+/** The `data` of an error that means only that the storage has not responded. The request may still take effect. */
+export const STORAGE_WAIT = { isFinal: false, isStorageWait: true } as const;
+
+/** Returns true if the work waits for its storage, which users see as a delay and not as a failure. */
+export const isStorageWait = ({ data }: AppError): boolean => data['isStorageWait'] === true;

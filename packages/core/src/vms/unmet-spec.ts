@@ -17,6 +17,7 @@ const SUMMARIES: Readonly<Record<string, string>> = {
   ShuttingDown: 'shutting down',
   Stopping: 'powering off',
   NodeUnreachable: 'waiting for the host',
+  WaitingForStorage: 'waiting for the storage',
   StartFailed: 'start failed',
   StopFailed: 'stop failed',
   UpdateFailed: 'update failed',

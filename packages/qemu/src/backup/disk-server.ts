@@ -2,6 +2,7 @@ import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
+import { toQemuError } from '@quorate/core/vms/qemu-error';
 import { exec } from '@quorate/kit/exec';
 import { abortOnHang } from '@quorate/kit/isolated-directories';
 import { rm } from '@quorate/kit/isolated-fs';
@@ -74,10 +75,7 @@ const runDiskServer = async <T>(
         if (!isAppError(error, 'QEMU_FAILED')) throw error;
         const output = await Promise.race([server.catch(() => null), delay(2_000, null, { ref: false })]);
         if (!output?.stderr.trim()) throw error;
-        throw new AppError('QEMU_FAILED', {
-          message: `${error.message}: ${toToolError(output).message}`,
-          cause: error,
-        });
+        throw toQemuError(`${error.message}: ${toToolError(output).message}`, { cause: error });
       });
     if ((await server).code !== 0) throw await exited;
     return result;

@@ -86,7 +86,7 @@ const listClaims = (host: Host, dir: string) =>
 
 const withDeadline = <T>(step: Promise<T>): Promise<T> =>
   new Promise((resolve, reject) => {
-    const timer = schedule(HEARTBEAT_TIMEOUT_MS, () => reject(new CephError('timed out')));
+    const timer = schedule(HEARTBEAT_TIMEOUT_MS, () => reject(new CephError('ETIMEDOUT', 'heartbeat failed')));
     step.then(resolve, reject).finally(() => cancel(timer));
   });
 

@@ -41,7 +41,11 @@ export const connect = async (conf: string): Promise<Client> => {
     !ceph.trapsClients(host) &&
     ceph.listReachable(host, { isRead: true }).some(({ address }) => addresses.includes(address));
   const ceph = await poll(CONNECT_TIMEOUT_SECONDS * 1_000, () => [...cephClusters.values()].find(responds));
-  if (ceph === undefined) throw new CephError('RADOS timed out (error connecting to the cluster)');
-  if (!isAuthorized(ceph, login)) throw new CephError('monclient(hunting): handle_auth_bad_method');
+  if (ceph === undefined) {
+    // A monitor whose disk hangs accepts the login, so the client fails only when it looks up its pool.
+    const isLoggedIn = [...cephClusters.values()].some((other) => other.trapsClients(host));
+    throw new CephError('ETIMEDOUT', isLoggedIn ? 'error opening pool' : 'error connecting');
+  }
+  if (!isAuthorized(ceph, login)) throw new CephError('EACCES', 'handle_auth_bad_method');
   return getPool(ceph).createClient(login);
 };

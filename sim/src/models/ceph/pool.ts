@@ -39,8 +39,30 @@ type Request = {
   backoffMs: number;
 };
 
-/** The failure of a request, with Ceph's message. */
-export class CephError extends Error {}
+/** The error numbers that the models report, with the texts of the C library. */
+const ERRORS = {
+  ENOENT: [2, 'No such file or directory'],
+  EACCES: [13, 'Permission denied'],
+  EBUSY: [16, 'Device or resource busy'],
+  EEXIST: [17, 'File exists'],
+  ESHUTDOWN: [108, 'Cannot send after transport endpoint shutdown'],
+  ETIMEDOUT: [110, 'Connection timed out'],
+} as const;
+
+/** The failure of a request. `message` has the format of Ceph's Python modules, and `step` says what has failed. */
+export class CephError extends Error {
+  readonly errno: number;
+  readonly step: string;
+  readonly reason: string;
+
+  constructor(code: keyof typeof ERRORS, step: string) {
+    const [errno, reason] = ERRORS[code];
+    super(`[errno ${errno}] ${reason} (${step})`);
+    this.errno = errno;
+    this.step = step;
+    this.reason = reason;
+  }
+}
 
 const WATCH_TIMEOUT_MS = 30_000;
 const POLL_MS = 100;
@@ -93,8 +115,7 @@ export class Pool {
   request<T>(client: Client, name: string, apply: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
       const execute = (): (() => void) => {
-        if (this.#isBlocklisted(client))
-          return () => reject(new CephError('Cannot send after transport endpoint shutdown'));
+        if (this.#isBlocklisted(client)) return () => reject(new CephError('ESHUTDOWN', 'request failed'));
         const result = apply();
         return () => resolve(result);
       };

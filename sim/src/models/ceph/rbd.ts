@@ -1,5 +1,5 @@
 /** The program `rbd`. Clones have no model. */
-import type { Program } from '../../kernel/host';
+import type { Process, Program } from '../../kernel/host';
 import { unmodeled } from '../../node/unmodeled';
 import { connect } from './connect';
 import { CephError, type Pool, type RbdImage } from './pool';
@@ -8,8 +8,8 @@ type Arguments = { readonly name: string; readonly newName: string; readonly siz
 /** Returns the output, or an error. */
 type Command = (pool: Pool, args: Arguments) => object | undefined;
 
-const missing = (): CephError => new CephError('(2) No such file or directory');
-const existing = (): CephError => new CephError('(17) File exists');
+const missing = (): CephError => new CephError('ENOENT', 'error opening image');
+const existing = (): CephError => new CephError('EEXIST', 'error creating image');
 const withImage =
   (run: (image: RbdImage, pool: Pool, args: Arguments) => ReturnType<Command>): Command =>
   (pool, args) => {
@@ -34,11 +34,21 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   ),
   'snap purge': withImage((image) => void Object.assign(image, { data: { ...image.data, snapshots: [] } })),
   rm: withImage((_, pool, { name }) =>
-    pool.listWatchers(name).length > 0 ? new CephError('image still has watchers') : void pool.images.delete(name),
+    pool.listWatchers(name).length > 0
+      ? new CephError('EBUSY', 'image still has watchers')
+      : void pool.images.delete(name),
   ),
 };
 
-export const runRbd: Program = async ({ argv, stdout }) => {
+/** The exit status is the error number. */
+export const runRbd: Program = (self) =>
+  runCommand(self).catch((error: unknown) => {
+    if (!(error instanceof CephError)) throw error;
+    self.stderr.write(`rbd: ${error.step}: (${error.errno}) ${error.reason}\n`);
+    return error.errno;
+  });
+
+const runCommand = async ({ argv, stdout }: Process): Promise<undefined> => {
   const line = argv.slice(1).join(' ');
   const words = line.replace(/--(conf|id|pool|namespace) \S*|--(no-progress|\S+=\S+)/g, '').match(/\S+/g) ?? [];
   const prefix = [words.slice(0, 2).join(' '), `${words[0]}`].find((candidate) => candidate in COMMANDS) ?? '';

@@ -7,7 +7,7 @@ import { Disk, type DiskData, QemuError } from './images';
 export type RbdOptions = { readonly conf?: string; readonly image?: string };
 
 const toQemuError = (error: unknown): never => {
-  throw error instanceof CephError ? new QemuError(error.message) : error;
+  throw error instanceof CephError ? new QemuError(`${error.step}: ${error.reason}`) : error;
 };
 
 /** `read` and `write` take effect immediately, so use `submit` for anything that must wait for Ceph. */

@@ -5,7 +5,7 @@ import { estimateLimit } from '@quorate/core/storage/capacity';
 import { COPIES } from '@quorate/core/storage/ceph';
 import type { CephDaemons, CephRecovery } from '@quorate/core/storage/rbd';
 import * as z from 'zod';
-import { type CephTools, unusableError } from './ceph-tools';
+import { type CephTools, toCephError } from './ceph-tools';
 
 const PoolsSchema = z.array(
   z.object({ pool_name: z.string(), size: z.number(), flags_names: z.string(), crush_rule: z.number() }),
@@ -55,9 +55,11 @@ const readPool = async ({ query, cephPool }: CephTools) => {
 export const readFsid = async ({ query }: CephTools): Promise<string> =>
   (await query(['fsid'], z.object({ fsid: z.string() }))).fsid;
 
+export const isFull = async (ceph: CephTools): Promise<boolean> => (await readPool(ceph))?.isFull === true;
+
 /** Throws `POOL_FULL` if Ceph blocks writes to the pool. QEMU would then wait indefinitely, even to read an image. */
 export const requireNotFull = async (ceph: CephTools): Promise<void> => {
-  if ((await readPool(ceph))?.isFull)
+  if (await isFull(ceph))
     throw new AppError('POOL_FULL', {
       message: `storage pool ${ceph.pool.name} is full, so Ceph blocks all writes`,
       hint: 'Check "ceph health detail". Add capacity, raise the quota of the Ceph pool, or delete VMs or disks.',
@@ -95,11 +97,7 @@ export const readSpace = async (ceph: CephTools) => {
   ]);
   const stats = usage.pools.find(({ name }) => name === ceph.cephPool)?.stats;
   if (pool === undefined || stats === undefined)
-    throw unusableError(
-      ceph.pool,
-      `Ceph reports no statistics for pool ${ceph.cephPool}`,
-      'Check "ceph df" and "ceph status".',
-    );
+    throw toCephError(ceph.pool, { errno: undefined, output: `Ceph reports no statistics for pool ${ceph.cephPool}` });
   const storedBytes = Math.round(stats.stored_raw / pool.copies);
   const capacityBytes = storedBytes + Math.floor((stats.avail_raw / pool.copies) * getUsableShare(crush, pool));
   const totalBytes = Math.min(capacityBytes, stats.quota_bytes || Number.POSITIVE_INFINITY);

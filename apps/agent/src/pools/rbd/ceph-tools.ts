@@ -4,20 +4,32 @@ import { constants } from 'node:os';
 import { basename, dirname } from 'node:path';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { advice, step, type Wording } from '@quorate/core/steps/advice';
+import { STORAGE_WAIT } from '@quorate/core/vms/transient-error';
 import type { PoolLocation } from '@quorate/core/vms/vm';
 import { CONNECT_TIMEOUT_SECONDS, NO_RESPONSE, type RadosRequest } from '@quorate/host/rados/client';
-import { type ExecOptions, exec } from '@quorate/kit/exec';
+import { type ExecOptions, type ExecResult, exec } from '@quorate/kit/exec';
 import { toJsonPath } from '@quorate/qemu/disk-location';
+import { toToolError } from '@quorate/qemu/disk-tool';
 import { RESTORING_PREFIX, toRestoringName } from '@quorate/qemu/restore-map';
 import * as z from 'zod';
 import type { CephLogin } from './connections';
 
 /** With `allowsMissing`, a command on an image that does not exist succeeds with empty output. */
 type RunOptions = Pick<ExecOptions, 'signal' | 'timeoutMs'> & { readonly allowsMissing?: boolean };
+/** `errno` is undefined if the program has reported none. */
+type Failure = { readonly errno: number | undefined; readonly output: string };
+type FinalFailure = {
+  readonly errnos?: readonly number[];
+  readonly output: RegExp;
+  readonly reason: string;
+  readonly hint: Wording;
+};
 
 const COMMAND_TIMEOUT_MS = 30_000;
 const MAX_OUTPUT_BYTES = 64 * 2 ** 20;
 const CEPHX_KEY = /[A-Za-z0-9+/]{38,}=*/g;
+const KEY_REJECTED = 'Ceph rejected the user or its key';
+const POOL_MISSING = /error opening pool|namespace .* does not exist/;
 const HINTS = {
   install: 'Install the Ceph client on the host, for example with "apt install ceph-common qemu-block-extra".',
   network: advice`Check that the host can reach the monitors and the OSDs. Run ${step('show-storage')} for replicated storage, or "ceph status" for your own Ceph cluster.`,
@@ -26,20 +38,37 @@ const HINTS = {
   pool: 'Create it with "ceph osd pool create" and "rbd pool init", or with "rbd namespace create".',
   permissions: `Give the user the capabilities mon 'profile rbd' and osd 'profile rbd pool=POOL' with "ceph auth caps".`,
 };
-/** The first match applies. A client whose key is rejected keeps retrying, so it also reports a timeout. */
-const KNOWN_FAILURES = [
-  [/No module named/, "Ceph's Python modules are not installed on this host", HINTS.install],
-  // A key starts with its type, and type 2 (aes256k) is "Ag" in base64.
-  [/failed to decode key '?Ag/, "this host's Ceph client is too old for keys of the type aes256k", HINTS.upgrade],
-  [/handle_auth_bad_method|failed to decode key/, 'Ceph rejected the user or its key', HINTS.key],
-  [/error opening pool|namespace .* does not exist/, 'the Ceph pool or namespace does not exist', HINTS.pool],
-  [/not permitted|access denied|permission denied/i, 'the Ceph user lacks a required permission', HINTS.permissions],
-  [
-    /timed out|failed to fetch mon config|couldn't connect|error connecting/i,
-    `no Ceph monitor responded within ${CONNECT_TIMEOUT_SECONDS} s`,
-    HINTS.network,
-  ],
-] as const;
+const { EACCES, EDQUOT, ENOENT, ENOSPC, EPERM, ETIMEDOUT } = constants.errno;
+/**
+ * The failures that a retry cannot fix. Ceph prints the same words, such as "error opening pool", after a timeout, so
+ * only the failures of this host's own client need no error number. The first match applies.
+ */
+const FINAL_FAILURES: readonly FinalFailure[] = [
+  { output: /No module named/, reason: "Ceph's Python modules are not installed on this host", hint: HINTS.install },
+  {
+    // A key starts with its type, and type 2 (aes256k) is "Ag" in base64.
+    output: /failed to decode key '?Ag/,
+    reason: "this host's Ceph client is too old for keys of the type aes256k",
+    hint: HINTS.upgrade,
+  },
+  { output: /failed to decode key/, reason: KEY_REJECTED, hint: HINTS.key },
+  { errnos: [EACCES, EPERM], output: /handle_auth_bad_method/, reason: KEY_REJECTED, hint: HINTS.key },
+  {
+    // A rejected client keeps trying until its timeout. One outdated monitor can also reject a key, but then another
+    // monitor accepts the login.
+    errnos: [ETIMEDOUT],
+    output: /handle_auth_bad_method.*(couldn't connect|error connecting)/s,
+    reason: KEY_REJECTED,
+    hint: HINTS.key,
+  },
+  { errnos: [ENOENT], output: POOL_MISSING, reason: 'the Ceph pool or namespace does not exist', hint: HINTS.pool },
+  {
+    errnos: [EACCES, EPERM],
+    output: /^/,
+    reason: 'the Ceph user lacks a required permission',
+    hint: HINTS.permissions,
+  },
+];
 
 const ObjectSchema = z.object({ version: z.string(), text: z.string() });
 const NamesSchema = z.array(z.string());
@@ -64,17 +93,34 @@ export const unusableError = (pool: PoolLocation, reason: string, hint: Wording)
   new AppError('POOL_UNUSABLE', {
     message: `cannot use storage pool ${pool.name}: ${reason}`,
     hint,
-    data: { isFinal: hint !== HINTS.network },
+    data: hint === HINTS.network ? STORAGE_WAIT : { isFinal: true },
   });
 
-const toCephError = (pool: PoolLocation, stderr: string): AppError => {
-  if (/No space left|quota exceeded/i.test(stderr))
+/** Converts a failure to `POOL_FULL` or `POOL_UNUSABLE`. The error is final only if its number shows that. */
+export const toCephError = (pool: PoolLocation, { errno, output }: Failure): AppError => {
+  if (errno === ENOSPC || errno === EDQUOT)
     return new AppError('POOL_FULL', { message: `storage pool ${pool.name} is full` });
-  const known = KNOWN_FAILURES.find(([pattern]) => pattern.test(stderr));
-  if (known !== undefined) return unusableError(pool, known[1], known[2]);
+  const final = FINAL_FAILURES.find(
+    (known) => (known.errnos?.some((candidate) => candidate === errno) ?? true) && known.output.test(output),
+  );
+  if (final !== undefined) return unusableError(pool, final.reason, final.hint);
+  if (errno === ETIMEDOUT)
+    return unusableError(pool, `no Ceph monitor responded within ${CONNECT_TIMEOUT_SECONDS} s`, HINTS.network);
   // Ceph's messages can quote the key.
-  const output = stderr.replace(CEPHX_KEY, '[redacted]').trim().replace(/\s+/g, ' ').slice(-400);
-  return unusableError(pool, output || 'a Ceph command failed', HINTS.network);
+  const reason = output.replace(CEPHX_KEY, '[redacted]').trim().replace(/\s+/g, ' ').slice(-400);
+  return unusableError(pool, reason || 'a Ceph command failed', HINTS.network);
+};
+
+/** `rbd` exits with the error number. The status 1 is EPERM only if it says so, because it is also its general failure. */
+const toRbdFailure = ({ code, stderr }: ExecResult): Failure => ({
+  errno: code === null || (code === EPERM && !stderr.includes(`(${EPERM}) `)) ? undefined : code,
+  output: stderr,
+});
+
+/** Ceph's Python modules start a message with "[errno 2]". */
+const toPythonFailure = (output: string): Failure => {
+  const errno = /\[errno -?(\d+)]/i.exec(output)?.[1];
+  return { errno: errno === undefined ? undefined : Number(errno), output };
 };
 
 /** Creates the tools. Their methods take the names of volumes, and throw `POOL_UNUSABLE` or `POOL_FULL`. */
@@ -94,17 +140,15 @@ export const createCephTools = (pool: PoolLocation, searchPath: string, getLogin
     });
   const rbd = async (args: readonly string[], options: RunOptions = {}): Promise<string> => {
     const { conf, user } = getLogin();
-    const { code, stdout, stderr } = await start('rbd', ['--conf', conf, '--id', user, ...args], options);
-    if (code === 0) return stdout;
-    const isMissing =
-      stderr.includes(`(${constants.errno.ENOENT}) No such file`) &&
-      !KNOWN_FAILURES.some(([pattern]) => pattern.test(stderr));
+    const result = await start('rbd', ['--conf', conf, '--id', user, ...args], options);
+    if (result.code === 0) return result.stdout;
+    const isMissing = result.code === ENOENT && !POOL_MISSING.test(result.stderr);
     if (isMissing && options.allowsMissing === true) return '';
-    throw toCephError(pool, stderr);
+    throw toCephError(pool, toRbdFailure(result));
   };
   const send = async (request: RadosRequest, timeoutMs = COMMAND_TIMEOUT_MS): Promise<unknown> => {
     const { result, error } = await getLogin().client.send({ ...request, path: `${pool.path}` }, timeoutMs);
-    if (error !== undefined) throw toCephError(pool, error);
+    if (error !== undefined) throw toCephError(pool, toPythonFailure(error));
     return result;
   };
   const toSpec = (name: string): string => `${pool.path}/${toImageName(name)}`;
@@ -172,7 +216,7 @@ export const createCephTools = (pool: PoolLocation, searchPath: string, getLogin
       const args = ['-f', 'raw', '-t', 'none', '-c', `write -q -s ${basename(file)} 0 ${sizeBytes}`, getPath(name)];
       // The write waits for up to 30 seconds if a dead client holds the image's lock.
       const result = await start('qemu-io', args, { cwd: dirname(file), timeoutMs: 2 * COMMAND_TIMEOUT_MS });
-      if (result.code !== 0) throw toCephError(pool, result.stderr + result.stdout);
+      if (result.code !== 0) throw toToolError({ ...result, stderr: result.stderr + result.stdout });
     },
     /** Throws unless QEMU has its RBD driver. Without options, an installed driver reports a missing parameter. */
     requireQemuDriver: async (): Promise<void> => {

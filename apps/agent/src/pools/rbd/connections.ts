@@ -7,9 +7,10 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { AppError, errorChain } from '@quorate/core/errors/app-error';
+import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
 import { advice, step } from '@quorate/core/steps/advice';
 import { type CephConnection, cephConnectionRequest } from '@quorate/core/storage/rbd';
+import { isTransientError } from '@quorate/core/vms/transient-error';
 import type { PoolLocation } from '@quorate/core/vms/vm';
 import { CONNECT_TIMEOUT_SECONDS, createRadosClient, type RadosClient } from '@quorate/host/rados/client';
 import { withTimeout } from '@quorate/kit/abort';
@@ -47,10 +48,11 @@ log_file =
   return true;
 };
 
-const noKeyError = (pool: PoolLocation, reason: string | undefined): AppError =>
+const noKeyError = (pool: PoolLocation, reason: string | undefined, isFinal = true): AppError =>
   new AppError('POOL_UNUSABLE', {
     message: `this host does not have the Ceph key of storage pool ${pool.name}: ${reason}`,
     hint: advice`Check that the host is listed in ${step('show-pool', pool.name)} and can reach the control plane.`,
+    data: { isFinal },
   });
 
 /** Creates the store of the configuration files. Its methods throw `POOL_UNUSABLE` if this node has no key. */
@@ -80,7 +82,7 @@ export const createCephConnections = (context: Pick<AgentContext, 'callReplica' 
         const connection = await callReplica(cephConnectionRequest, { pool: pool.name }, requestSignal);
         if (await writeConfig(path, connection)) clients.get(pool.name)?.disconnect();
       } catch (error) {
-        if (!existsSync(path)) throw noKeyError(pool, errorChain(error)[0]);
+        if (!existsSync(path)) throw noKeyError(pool, errorChain(error)[0], !isTransientError(toAppError(error)));
         retryAtMs.set(pool.name, clock.monotonic() + RETRY_DELAY_MS);
       }
     },

@@ -8,7 +8,7 @@ import { listOpenedVolumes } from '@quorate/core/placement/devices';
 import { getOwnedVolumes, type PoolLocation, type VmSpec, type Volume } from '@quorate/core/vms/vm';
 import type { AgentContext } from '../../context';
 import type { Run } from '../driver';
-import { requireNotFull } from './ceph-status';
+import { isFull, requireNotFull } from './ceph-status';
 import { type CephTools, createCephTools } from './ceph-tools';
 import type { CephConnections } from './connections';
 import { EXITED_CLIENT_SECONDS } from './images';
@@ -55,10 +55,13 @@ const inUseError = ({ volume, address }: Pick<Client, 'volume' | 'address'>): Ap
     data: { isFinal: false },
   });
 
-/** The next QEMU would break the lock itself, but it would first wait for the owner and blocklist it a second time. */
+/**
+ * The next client would break the lock itself, but it would first wait for the owner and blocklist it a second time. A
+ * full pool would block this write, and with it the deletion of the VM.
+ */
 const evictClient = async ({ ceph, volume, address }: Client, seconds: number): Promise<void> => {
   await ceph.blocklist(address, seconds);
-  await ceph.breakLock(volume, address);
+  if (!(await isFull(ceph))) await ceph.breakLock(volume, address);
 };
 
 const fenceClient = async (client: Client, spec: VmSpec): Promise<void> => {

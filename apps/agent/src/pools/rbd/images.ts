@@ -8,8 +8,8 @@ import { randomHex } from '@quorate/kit/ids';
 import { toRestoreMapName, toRestoringName } from '@quorate/qemu/restore-map';
 import * as z from 'zod';
 import type { NewDisk } from '../driver';
-import { readSpace } from './ceph-status';
-import { type CephTools, toImageName, toVolumeName } from './ceph-tools';
+import { readSpace, requireNotFull } from './ceph-status';
+import { type CephTools, toImageName, toVolumeName, unusableError } from './ceph-tools';
 
 export type ImageContext = { readonly pool: PoolLocation; readonly ceph: CephTools; readonly nowMs: () => number };
 
@@ -99,10 +99,19 @@ export const describeImages = async (context: ImageContext, names: readonly stri
   });
 };
 
-const deleteImage = async ({ ceph }: ImageContext, name: string): Promise<void> => {
+/** Also works in a full pool. */
+const deleteImage = async (context: ImageContext, name: string): Promise<void> => {
+  const { ceph, pool } = context;
   const options = { allowsMissing: true, timeoutMs: LONG_TIMEOUT_MS };
   await ceph.rbd(['snap', 'purge', '--no-progress', ceph.toSpec(name)], options);
+  // `rbd rm` lists the image in this object first, and cannot create the object in a full pool.
+  await ceph.writeObject('rbd_trash', '0', '');
   await ceph.rbd(['rm', '--no-progress', ceph.toSpec(name)], options);
+  // `rbd rm` also reports a missing image if one of its own steps has failed.
+  if (await hasImage(context, name)) {
+    await requireNotFull(ceph);
+    throw unusableError(pool, `Ceph did not delete the image ${toImageName(name)}`, 'Check "ceph health detail".');
+  }
 };
 
 /** Deletes an image, and starts no process if the image does not exist. */
@@ -162,7 +171,8 @@ const publishImage = async (
   try {
     await build(temporaryName);
     if (/^image-.+@/.test(name)) await ceph.rbd(['snap', 'create', `${temporary}@${BASE_SNAPSHOT}`]);
-    await ceph.rbd(['rename', temporary, ceph.toSpec(name)]);
+    // A rename has several steps. If it were killed between them, both names would refer to the same data.
+    await ceph.rbd(['rename', temporary, ceph.toSpec(name)], { timeoutMs: LONG_TIMEOUT_MS });
   } catch (error) {
     // An image that cannot be deleted now is deleted by a later sweep.
     await discardImage(context, temporaryName).catch(() => undefined);

@@ -149,6 +149,10 @@ describe.runIf(hasCeph)('the capacity of an RBD pool', { timeout: 240_000 }, () 
     for (const run of ['first', 'second']) await call(arbiterCalls.revoke, { ...arbiter, runs: [run], version: null });
     expect(await call(arbiterCalls.read, arbiter)).toMatchObject({ revokedRuns: ['first', 'second'] });
     await terminal.type('C', 'count 1');
-    await call(volumeCalls.remove, { volume: vm.volume });
+    // This write hangs, so QEMU must be killed and leaves its lock behind.
+    await terminal.type('CW', 'count 2');
+    await call(vmCalls.stop, { ...running, waitMs: 0, isForced: true });
+    for (const { volume } of [vm, running]) await call(volumeCalls.remove, { volume });
+    expect((await driver.names()).filter((name) => name.endsWith('.qcow2'))).toEqual([unusedDisk.volume.name]);
   });
 });

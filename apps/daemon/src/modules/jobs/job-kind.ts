@@ -74,7 +74,7 @@ export type UndoOf<K> = [K] extends [CommittingKind] ? { readonly undo: Undo | n
 
 /**
  * The definition of a job kind. `run` throws an AppError to fail the attempt, and sets `data.isFinal` if a retry cannot
- * succeed.
+ * succeed. With `data.mustContinue`, the job is retried even if it has used all of its attempts.
  */
 export type JobKind<S extends z.ZodType = z.ZodType, K extends string = string> = {
   readonly kind: K;

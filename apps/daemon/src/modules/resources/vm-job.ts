@@ -7,7 +7,7 @@ import { type EnqueueJob, JOB_PRIORITY } from '@quorate/core/api/jobs';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import type { BuiltInKind } from '@quorate/core/jobs/built-in-kinds';
 import { isJobSettled } from '@quorate/core/jobs/phase';
-import { isTransientError } from '@quorate/core/vms/transient-error';
+import { isStorageWait, isTransientError } from '@quorate/core/vms/transient-error';
 import { FullNameSchema, VmIdSchema, type VmSpec } from '@quorate/core/vms/vm';
 import * as z from 'zod';
 import { type CommittingRun, type DeclaredJobKind, defineJobKind, type JobKind, type UndoOf } from '../jobs/job-kind';
@@ -16,6 +16,9 @@ import type { VmRecord, VmsStore } from './definitions/vm';
 
 /** Retries for about two minutes, which is long enough for a node to restart. */
 export const VM_JOB_RETRY = { attempts: 16, first: 250, factor: 2, cap: 10_000 };
+
+/** A job that waits for its storage gets this many attempts, which take about half an hour. */
+const STORAGE_WAIT_ATTEMPTS = 90;
 
 /** Builds a job for the queue of VM jobs. */
 export const buildVmJob = (kind: BuiltInKind, payload: EnqueueJob['payload']): EnqueueJob => ({
@@ -67,7 +70,10 @@ export const waitForJob = async (queue: Pick<JobQueue, 'jobs'>, id: string, sign
   throw new AppError('TIMEOUT', { message: `the result of job ${id} is unknown` });
 };
 
-/** Declares a job kind with the default retry policy. Errors that are not transient are marked as final. */
+/**
+ * Declares a job kind with the default retry policy. Errors that are not transient are marked as final, and a wait for
+ * the storage extends the limit on attempts.
+ */
 export const defineVmJobKind = <S extends z.ZodType, K extends BuiltInKind>(
   kind: JobKind<S, K> & UndoOf<K>,
 ): DeclaredJobKind => {
@@ -77,14 +83,11 @@ export const defineVmJobKind = <S extends z.ZodType, K extends BuiltInKind>(
     run: (payload, jobRun) =>
       declared.run(payload, jobRun).catch((thrown: unknown) => {
         const error = toAppError(thrown);
-        if (jobRun.signal.aborted || isTransientError(error)) throw error;
-        throw new AppError(error.code, {
-          message: error.message,
-          hint: error.hint,
-          steps: error.steps,
-          cause: error.cause,
-          data: { ...error.data, isFinal: true },
-        });
+        if (jobRun.signal.aborted) throw error;
+        const { code, message, hint, steps, cause } = error;
+        const isFinal = !isTransientError(error);
+        const mustContinue = !isFinal && isStorageWait(error) && jobRun.attempt < STORAGE_WAIT_ATTEMPTS;
+        throw new AppError(code, { message, hint, steps, cause, data: { ...error.data, isFinal, mustContinue } });
       }),
   };
 };

@@ -72,6 +72,7 @@ import { getStartTurns } from './state/start-order';
 import { startVmStatuses } from './state/status';
 import { createVmSummary } from './state/summary';
 import type { TaskHandler } from './state/task-handler';
+import { explainInterruption } from './state/task-outcome';
 import { startTombstoneTrimming } from './state/trim-tombstones';
 import { createUnmanagedVms } from './state/unmanaged-vms';
 import { createUsageCache } from './state/usage';
@@ -131,7 +132,7 @@ export const startVmsService = (context: VmsContext, services: VmsServiceDeps) =
   const handlers = createTaskHandlers(deps, hooks, power.start);
   return {
     deps,
-    kinds: createTaskKinds(context, handlers),
+    kinds: createTaskKinds(context, deps, handlers),
     drains,
     countUnmanagedVms: (node: string): number => unmanaged.listOn(node).length,
     findUnmanagedReader: unmanaged.findBackupReader,
@@ -186,10 +187,14 @@ const createTaskHandlers = (
   createMigrationHandler(deps),
 ];
 
-const createTaskKinds = (context: VmsContext, handlers: readonly TaskHandler[]) => {
+const createTaskKinds = (context: VmsContext, deps: VmsDeps, handlers: readonly TaskHandler[]) => {
   const findHandler = (kind: TaskKindName) => handlers.find((handler) => handler.kind === kind);
   const runTask = async (kind: TaskKindName, payload: TaskPayload, run: CommittingRun) => {
-    await findHandler(kind)?.run(payload, run);
+    try {
+      await findHandler(kind)?.run(payload, run);
+    } catch (error) {
+      throw await explainInterruption(deps, { ...payload, run }, error);
+    }
     return { name: payload.name };
   };
   return TASK_KINDS.map((kind) => ({

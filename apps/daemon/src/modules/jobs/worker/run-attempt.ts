@@ -211,5 +211,6 @@ const failed = (error: AppError, isFinal: boolean): AttemptEnd => {
     error: { ...details, code, message: errorChain(error).join(': '), hint, ...stepsOf(error) },
     isFinal,
     retryAfterMs: getRetryAfterMs(error),
+    ...(error.data['mustContinue'] === true && { mustContinue: true }),
   };
 };

@@ -87,7 +87,7 @@ const runOrUndo = async (attempt: Attempt): Promise<AttemptEnd | null> => {
   if (end?.kind !== 'failed' && end?.kind !== 'cancelled') return end;
   if (end.kind === 'failed') {
     if (state.isCommitted && state.onFailure === null) return { ...end, mustContinue: true };
-    const isLast = end.isFinal || job.number >= record.retry.attempts;
+    const isLast = !end.mustContinue && (end.isFinal || job.number >= record.retry.attempts);
     if (!isLast || (state.isCommitted && state.onFailure === 'keep')) return end;
   }
   const cause = state.isCommitted ? 'rejected' : 'failed';

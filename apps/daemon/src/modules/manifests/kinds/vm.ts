@@ -28,7 +28,10 @@ import { compareVms, exportVm, listLostSecrets, resolveVm } from './vm-spec';
 const describeChange = (record: VmRecord): Existing<'VM'>['change'] => {
   const condition = toConvergedCondition(record, true);
   if (condition === null || condition.status === 'true') return undefined;
-  return { message: condition.message, errorCode: record.change?.error?.code };
+  return {
+    message: condition.message,
+    errorCode: condition.status === 'false' ? record.change?.error?.code : undefined,
+  };
 };
 
 const getPriority = ({ spec, current }: Target<'VM'>): number => {

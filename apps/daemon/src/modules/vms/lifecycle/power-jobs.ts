@@ -13,7 +13,7 @@ import { commit } from '../../../platform/store/txn';
 import type { CommittingRun } from '../../jobs/job-kind';
 import type { SpecChange, VmResource } from '../../resources/definitions/vm';
 import { findTaskVm, type TaskPayload } from '../../resources/vm-job';
-import { buildChange, continueReboot, getOpenChange } from '../state/change-state';
+import { buildChange, continueReboot, findFailure, getOpenChange } from '../state/change-state';
 import type { VmsDeps } from '../state/deps';
 import { getSilence, readCaches } from '../state/queries';
 import {
@@ -91,9 +91,10 @@ const waitForResult = async (deps: VmsDeps, { name, vmId }: TaskPayload, run: Co
     if (vm === undefined || change?.request?.jobId !== run.id) return endSupersededJob(name, run);
     if (await finishOldReboot(deps, vm, signal)) continue;
     if (change.state === 'applied') return;
-    if (change.error !== null && (change.state === 'failed' || !vm.value.spec.ha)) {
+    const failure = findFailure(change);
+    if (failure !== null && (change.state === 'failed' || !vm.value.spec.ha)) {
       run.allowFailure('keep');
-      throw toJobError(vm.name, change, change.error);
+      throw toJobError(vm.name, change, failure);
     }
     if (getOpenChange(vm.value) === null) return endSupersededJob(name, run);
     const { node } = vm.value;

@@ -2,11 +2,13 @@
  * Transfers the memory and the disks of a running VM. The data goes from QEMU to QEMU, and this replica relays it only
  * if the nodes cannot connect.
  */
+
 import type { Duplex } from 'node:stream';
 import { tryDirectConnection, withNodeChannel } from '@quorate/agent/client/node-channel';
 import { AppError, isAppError } from '@quorate/core/errors/app-error';
 import { migrationCalls, migrationStreams } from '@quorate/core/vms/migration-calls';
 import { describeRelay } from '@quorate/core/vms/migration-report';
+import { toQemuError } from '@quorate/core/vms/qemu-error';
 import { vmCalls } from '@quorate/core/vms/vm-calls';
 import { withTimeout } from '@quorate/kit/abort';
 import { joinStreams } from '@quorate/kit/wire-stream';
@@ -40,10 +42,7 @@ export const transferLive = async (deps: Deps, transfer: LiveTransfer): Promise<
     const isFromQemu = isAppError(error, 'QEMU_FAILED') || isAppError(error, 'VM_STATE');
     const reason = isFromQemu ? await readTargetExitReason(deps, transfer).catch(() => null) : null;
     if (reason === null) throw error;
-    throw new AppError('QEMU_FAILED', {
-      message: `host ${transfer.to} failed to receive the VM: ${reason}`,
-      cause: error,
-    });
+    throw toQemuError(`host ${transfer.to} failed to receive the VM: ${reason}`, { cause: error });
   }
 };
 

@@ -28,6 +28,10 @@ export const getRequestedPowerState = (record: VmRecord): VmRecord['desired'] | 
 /** Returns true while failover's start is open. A task that survives the failover waits for that long. */
 export const isFailingOver = (record: VmRecord): boolean => getOpenChange(record)?.power?.cause === 'failover';
 
+/** Returns the error of a change that has failed, or null. A change that waits for its storage has not failed. */
+export const findFailure = ({ state, error }: SpecChange): SpecChange['error'] =>
+  state === 'retrying' && error?.isStorageWait ? null : error;
+
 /** Returns true unless the VM belongs to an unfinished task. Some tasks survive a failover or a forced stop. */
 export const mayApplyChange = (record: VmRecord): boolean => {
   const { task, change } = record;
@@ -81,7 +85,9 @@ export const findNewResult = (record: VmRecord, report: VmReport | null): Change
   const result = report?.node === record.node ? report.change : undefined;
   if (change === null || result?.id !== change.id) return null;
   // Messages are not compared, because they can differ in each attempt.
-  return result.state === change.state && result.error?.code === change.error?.code ? null : result;
+  const isSameError =
+    result.error?.code === change.error?.code && result.error?.isStorageWait === change.error?.isStorageWait;
+  return result.state === change.state && isSameError ? null : result;
 };
 
 /**
@@ -110,10 +116,15 @@ const APPLIED: Progress = { status: 'true', reason: 'Applied', message: 'The hos
 export const describeChange = ({ node }: VmRecord, change: SpecChange, isNodeAlive: boolean): Progress => {
   const { state, power, error } = change;
   if (state === 'applied') return APPLIED;
-  if (error !== null) return { status: 'false', reason: getFailureReason(change), message: error.message };
+  const failure = findFailure(change);
+  if (failure !== null) return { status: 'false', reason: getFailureReason(change), message: failure.message };
   if (!isNodeAlive) {
     const message = `Host ${node} is not responding. The change is applied when the host returns.`;
     return { status: 'unknown', reason: 'NodeUnreachable', message };
+  }
+  if (error !== null) {
+    const message = `Waiting for the storage to respond. The last attempt failed: ${error.message}`;
+    return { status: 'unknown', reason: 'WaitingForStorage', message };
   }
   if (power?.state === 'stopped' && power.waitMs > 0)
     return { status: 'unknown', reason: 'ShuttingDown', message: 'Waiting for the guest to shut down.' };

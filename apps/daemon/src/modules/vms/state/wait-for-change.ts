@@ -7,7 +7,7 @@ import { advice, joinAdvice, step, stepsOf, type Wording } from '@quorate/core/s
 import { toChangeError } from '@quorate/core/vms/change-result';
 import { createAlarm } from '@quorate/kit/alarm';
 import type { VmRecord, VmResource } from '../../resources/definitions/vm';
-import { describeChange, getOpenChange } from './change-state';
+import { describeChange, findFailure, getOpenChange } from './change-state';
 import type { VmsDeps } from './deps';
 import { getSilence, readCaches } from './queries';
 import { getPendingJob, isJobActive, throwVmNotFound } from './tasks';
@@ -76,9 +76,10 @@ const readProgress = async (
     return task.isDone ? APPLIED : describeJob(await getPendingJob(deps, record, signal));
   if (change === undefined) return task === null ? APPLIED : SUPERSEDED;
   if (change.state === 'applied') return APPLIED;
-  if (change.error !== null) {
-    const hint = joinAdvice([change.error.hint, describeRetry(record)]);
-    const error = { ...change.error, hint: String(hint), ...stepsOf(change.error, hint) };
+  const failure = findFailure(change);
+  if (failure !== null) {
+    const hint = joinAdvice([failure.hint, describeRetry(record)]);
+    const error = { code: failure.code, message: failure.message, hint: String(hint), ...stepsOf(failure, hint) };
     return { state: 'failed', message: error.message, error };
   }
   if (getOpenChange(record) === null) return SUPERSEDED;

@@ -9,14 +9,19 @@ import type { VmsDeps } from './deps';
 /** A job that has been queued for less time is probably about to start. */
 const MIN_WAIT_MS = 2_000;
 
+const waitsForSlot = ({ phase, history, createdAt }: Job, nowMs: number): boolean =>
+  phase === 'queued' && history.length === 0 && nowMs - Date.parse(createdAt) > MIN_WAIT_MS;
+
+/** Only a wait for the storage lets a job that can be canceled exceed its attempts. */
+const waitsForStorage = ({ isCancelable, attempts }: Job): boolean => isCancelable && attempts >= VM_JOB_RETRY.attempts;
+
 /**
- * Returns true for the job of a task that has not started and waits for a slot. Tasks that create the VM or decide
- * whether it runs are excluded, because their request still applies, except for a reboot.
+ * Returns true for the job of a task that waits for a slot, or that has waited long for its storage. Tasks that create
+ * the VM or decide whether it runs are excluded, because their request still applies, except for a reboot.
  */
 export const isWaitingTask = ({ clock }: Pick<VmsDeps, 'clock'>, job: Job | null): job is Job =>
-  job?.phase === 'queued' &&
-  job.history.length === 0 &&
-  clock.now() - Date.parse(job.createdAt) > MIN_WAIT_MS &&
+  job !== null &&
+  (waitsForSlot(job, clock.now()) || waitsForStorage(job)) &&
   !hasTaskTrait(job.kind, 'createsVm') &&
   (job.kind === 'vm.reboot' || !hasTaskTrait(job.kind, 'setsPowerState'));
 
