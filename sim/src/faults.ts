@@ -181,3 +181,17 @@ export const flapLink = (a: Host, b: Host | null, { downMs, upMs, ...options }: 
     connect?.();
   };
 };
+
+/**
+ * Drops the packets of the open TCP connections between a host and all others, as a firewall does that has lost its
+ * state. New connections work.
+ */
+export const silenceConnections = (host: Host): Repair => {
+  const matches = (from: Host, to: Host) => from !== to && (from === host || to === host);
+  const repair = addNetworkFault({ cutsConnectionsBeforeMs: world.nowMs, matches });
+  return inject(host, 'the open connections are silent', repair);
+};
+
+/** Drops the packets of the TCP connections to one port of a host. Its own connections to other hosts keep working. */
+export const blockPort = (host: Host, port: number): Repair =>
+  inject(host, `port ${port} is blocked`, addNetworkFault({ cutsPort: port, matches: (_from, to) => to === host }));

@@ -45,7 +45,7 @@ type DialerOptions = {
 const RECONNECT_BACKOFF = { baseMs: 100, maxMs: 1_000 };
 /** After this many failed attempts, the replica is not merely restarting, so the agent retries less often. */
 const FAST_RECONNECT_ATTEMPTS = 60;
-const SLOW_RECONNECT_DELAY_MS = 4_000;
+const SLOW_RECONNECT_INTERVAL_MS = 4_000;
 /** If a replica takes this long to respond, the request is also sent to the next replica. */
 const HEDGE_MS = 700;
 const RETRY_DELAY_MS = 200;
@@ -187,9 +187,10 @@ const keepConnected = async (
       if (failedAttempts > 10 && !signal.aborted && toAppError(error).code !== 'STARTING')
         failures.failed(error, failedAttempts - 10);
     }
-    await clock
-      .sleep(failedAttempts < FAST_RECONNECT_ATTEMPTS ? backoff.next() : SLOW_RECONNECT_DELAY_MS, signal)
-      .catch(() => undefined);
+    // An attempt that timed out has already waited, and a longer pause would delay the return from a network outage.
+    const slowDelayMs = SLOW_RECONNECT_INTERVAL_MS - (clock.monotonic() - startedAtMs);
+    const delayMs = failedAttempts < FAST_RECONNECT_ATTEMPTS ? backoff.next() : Math.max(0, slowDelayMs);
+    await clock.sleep(delayMs, signal).catch(() => undefined);
   }
 };
 

@@ -8,7 +8,20 @@ import type { Endpoint } from './addresses';
 /** The address and port of one end of a TCP connection. */
 export type OpenConnection = { readonly address: string; readonly port: number };
 
+/** An established connection. Its `inode` identifies it for as long as it is open. */
+export type TcpConnection = {
+  readonly local: OpenConnection;
+  readonly remote: OpenConnection;
+  readonly inode: string;
+  /** The time until the kernel sends unacknowledged data again, or 0 if no data is waiting. */
+  readonly retransmitInMs: number;
+};
+
 const ESTABLISHED = '01';
+const TIMER_FIELD = 5;
+/** The retransmission timer, and the probe timer, which replaces it if this host's own firewall drops the data. */
+const RESEND_TIMERS = ['01', '04'];
+const MS_PER_TICK = 10;
 const INODE_FIELD = 9;
 
 /** Returns the remote ends of the established connections to a local listener. The list is empty without /proc. */
@@ -19,9 +32,7 @@ export const listConnectionsTo = async (listener: Endpoint): Promise<readonly Op
  * Returns the established connections of a process in this network namespace. The list is empty if the process's file
  * descriptors cannot be read.
  */
-export const listProcessConnections = async (
-  pid: number,
-): Promise<readonly { readonly local: OpenConnection; readonly remote: OpenConnection }[]> => {
+export const listProcessConnections = async (pid: number): Promise<readonly TcpConnection[]> => {
   const descriptors = await readdir(`/proc/${pid}/fd`).catch(() => []);
   const targets = new Set(
     await Promise.all(descriptors.map((fd) => readlink(`/proc/${pid}/fd/${fd}`).catch(() => ''))),
@@ -47,16 +58,18 @@ export const parseConnections = (table: string, { host, port }: Endpoint): reado
   );
 };
 
-const parseTable = (table: string) =>
+const parseTable = (table: string): TcpConnection[] =>
   table.split('\n').flatMap((line) => {
     const fields = line.trim().split(/\s+/);
     const [, local = '', remote = '', state] = fields;
     if (state !== ESTABLISHED) return [];
+    const [timer = '', ticks = ''] = String(fields[TIMER_FIELD]).split(':');
     return [
       {
         local: { address: parseProcAddress(local), port: parseProcPort(local) },
         remote: { address: parseProcAddress(remote), port: parseProcPort(remote) },
-        inode: fields[INODE_FIELD],
+        inode: String(fields[INODE_FIELD]),
+        retransmitInMs: RESEND_TIMERS.includes(timer) ? Number.parseInt(ticks, 16) * MS_PER_TICK : 0,
       },
     ];
   });

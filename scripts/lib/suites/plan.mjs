@@ -104,7 +104,7 @@ export const testClasses = [
     'drills-api': /^(?!e2e\/src\/story\/).*\.(e2e|drill\.test)\.ts$/,
     'drills-members': drillsNamed([
       ...['join-.*', 'removed-member', 'leadership-.*', 'standbys', 'corrupt-data', 'rejoin', 'nodes'],
-      ...['etcd-upgrade', 'snapshot-version', 'ca-rotation'],
+      ...['etcd-upgrade', 'snapshot-version', 'ca-rotation', 'network-outage'],
     ]),
     'drills-recovery': drillsNamed([
       ...['backup-copies', 'continuous-backup', 'restore-.*', 'recovery-kit', 'site-recovery', 'object-lock'],

@@ -12,6 +12,10 @@ export type NetworkFault = {
   readonly network?: Network | undefined;
   /** The packets are dropped. */
   readonly isCut?: boolean;
+  /** The packets of the TCP connections that were opened before this time are dropped. Later connections work. */
+  readonly cutsConnectionsBeforeMs?: number;
+  /** The packets of the TCP connections to this port are dropped. `matches` gets the client's host first. */
+  readonly cutsPort?: number;
   /** Pings on this path always pass, as through a firewall. */
   readonly sparesPings?: boolean;
   /** The probability that a packet is dropped. */
@@ -27,14 +31,20 @@ export type NetworkFault = {
 /** Bytes, a model's message, or the end of a connection. Messages must not be modified after they were sent. */
 export type Packet = Buffer | { readonly message: unknown; readonly isLarge?: boolean } | 'end' | 'reset' | 'timeout';
 
+export type TcpAddress = { readonly address: string; readonly port: number };
+
 /** The limits of Linux's retransmission timeout, and the time after which the default `tcp_retries2` gives up. */
 const RETRANSMIT = { minMs: 200, maxMs: 120_000, giveUpMs: 924_000 };
 /** Node.js sends ten keep-alive probes, one per second. */
-const KEEP_ALIVE_PROBES = 10;
+const NODE_KEEP_ALIVE = { probes: 10, everyMs: 1_000 };
 
 export const MAX_SMALL_PACKET_BYTES = 1_400;
 
 const faults = new Set<NetworkFault>();
+const endpointsByProcess = new WeakMap<Process, Set<Endpoint>>();
+
+/** Returns the ends of connections that a process has not closed. */
+export const listEndpoints = (process: Process): readonly Endpoint[] => [...(endpointsByProcess.get(process) ?? [])];
 
 /** Called before a fault starts or ends, so that a model that draws its packets late can catch up. */
 export const faultObservers = new Set<() => void>();
@@ -62,6 +72,13 @@ export const canSend = (from: Host, to: Host, network: Network = 'management'): 
 /** Returns true if the hosts can exchange packets in both directions, as a new TCP connection requires. */
 export const canConnect = (a: Host, b: Host, network?: Network): boolean =>
   canSend(a, b, network) && canSend(b, a, network);
+
+/** Returns true if a firewall drops the connections from a client to a port of a server. */
+export const isPortCut = (client: Host, server: Host, port: number | undefined): boolean => {
+  for (const { cutsPort, matches } of faults)
+    if (cutsPort !== undefined && cutsPort === port && matches(client, server)) return true;
+  return false;
+};
 
 /**
  * Describes the path from one host to another, in that direction only.
@@ -119,6 +136,11 @@ export class Endpoint {
   peer: Endpoint | null = null;
   /** True for the end of a TCP connection that a server has accepted. */
   isTcpServer = false;
+  /** The addresses and the inode number of an established TCP connection. */
+  tcp: { readonly local: TcpAddress; readonly remote: TcpAddress; readonly inode: number } | null = null;
+  /** The time of the next retransmission, or null if nothing was lost. */
+  retransmitAtMs: number | null = null;
+  readonly #createdAtMs = world.nowMs;
   #receive: ((packet: Packet) => void) | null;
   readonly #bootCount: number;
   #outbox: Packet[] = [];
@@ -132,6 +154,7 @@ export class Endpoint {
     this.#receive = receive;
     this.#bootCount = process.host.bootCount;
     process.exitHandlers.add(this.#onExit);
+    endpointsByProcess.getOrInsertComputed(process, () => new Set()).add(this);
   }
 
   send(packet: Packet): void {
@@ -147,20 +170,24 @@ export class Endpoint {
     this.send(packet);
     this.#receive = null;
     this.process.exitHandlers.delete(this.#onExit);
+    endpointsByProcess.get(this.process)?.delete(this);
     cancel(this.#keepAlive);
   }
 
-  /** Detects a lost peer while the connection is idle. A delay of 0 stops that. */
-  setKeepAlive(delayMs: number): void {
+  /**
+   * Detects a lost peer while the connection is idle. A delay of 0 stops that. Like Linux, it sends no probe while data
+   * is unacknowledged, so only the retransmission backoff applies then.
+   */
+  setKeepAlive(delayMs: number, { probes, everyMs } = NODE_KEEP_ALIVE): void {
     cancel(this.#keepAlive);
     const probe = (failures: number): void => {
-      const { peer } = this;
-      const isReachable = peer === null || canConnect(this.process.host, peer.process.host);
+      const peer = this.retransmitAtMs === null ? this.peer : null;
+      const isReachable = peer === null || (canConnect(this.process.host, peer.process.host) && !this.#isCut(peer));
       if (isReachable && peer !== null && !peer.#isBooted()) this.#deliver(['reset']);
-      else if (failures === KEEP_ALIVE_PROBES) this.#deliver(['timeout']);
+      else if (failures === probes) this.#deliver(['timeout']);
       else
         this.#keepAlive = schedule(
-          isReachable ? delayMs : 1_000,
+          isReachable ? delayMs : everyMs,
           () => probe(isReachable ? 0 : failures + 1),
           world.root,
         );
@@ -173,12 +200,21 @@ export class Endpoint {
     return this.process.host.isOn && this.process.host.bootCount === this.#bootCount;
   }
 
+  /** Returns true if a fault drops the packets of this connection, although its hosts reach each other. */
+  #isCut(peer: Endpoint): boolean {
+    for (const { cutsConnectionsBeforeMs = Number.NEGATIVE_INFINITY, matches } of faults)
+      if (this.#createdAtMs < cutsConnectionsBeforeMs && matches(this.process.host, peer.process.host)) return true;
+    const [client, server] = this.isTcpServer ? [peer, this] : [this, peer];
+    return isPortCut(client.process.host, server.process.host, server.tcp?.local.port);
+  }
+
   #transmit(peer: Endpoint, sinceMs: number, retryMs: number): void {
     const from = this.process.host;
     const to = peer.process.host;
     if (!this.#isBooted()) return;
     const isLarge = this.#outbox.some(isLargePacket);
-    if (isDropped(from, to, { isLarge }) || (this.#isUnacknowledged && !canSend(to, from))) {
+    if (isDropped(from, to, { isLarge }) || this.#isCut(peer) || (this.#isUnacknowledged && !canSend(to, from))) {
+      this.retransmitAtMs = world.nowMs + retryMs;
       const retry = () => this.#transmit(peer, sinceMs, Math.min(2 * retryMs, RETRANSMIT.maxMs));
       if (world.nowMs - sinceMs > RETRANSMIT.giveUpMs) this.#deliver(['timeout']);
       else schedule(retryMs, retry, world.root);
@@ -186,6 +222,7 @@ export class Endpoint {
     }
     const packets = this.#outbox;
     this.#outbox = [];
+    this.retransmitAtMs = null;
     this.#isUnacknowledged = !canSend(to, from);
     if (peer.#receive === null) {
       // A reset follows whatever the peer has still sent.

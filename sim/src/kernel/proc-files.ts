@@ -1,8 +1,36 @@
 /** The files below /proc that the product reads. Their formats are those of proc(5). */
 import { getCurrentProcess, type Host, type Process } from './host';
+import { listEndpoints, type TcpAddress } from './network';
 import { Inode, Volume } from './volume';
+import { world } from './world';
 
 const procVolume = new Volume('proc');
+
+const formatTcpAddress = ({ address, port }: TcpAddress): string =>
+  `${Buffer.from(address.split('.').map(Number)).reverse().toString('hex')}:${port.toString(16).padStart(4, '0')}`;
+
+/** Lists the established connections with their retransmission timers, which count hundredths of a second. */
+const formatTcpTable = (host: Host): string =>
+  [...host.processes.values()]
+    .flatMap(listEndpoints)
+    .flatMap(({ tcp, retransmitAtMs }, slot) => {
+      if (tcp === null) return [];
+      const ticks = Math.max(0, Math.round(((retransmitAtMs ?? 0) - world.nowMs) / 10));
+      const timer = `${retransmitAtMs === null ? '00' : '01'}:${ticks.toString(16).padStart(8, '0')}`;
+      return `${slot}: ${formatTcpAddress(tcp.local)} ${formatTcpAddress(tcp.remote)} 01 0:0 ${timer} 0 0 0 ${tcp.inode}\n`;
+    })
+    .join('');
+
+/** Returns /proc/PID/fd. It lists only TCP sockets, and numbers each by its inode. */
+const listDescriptors = (process: Process): Inode => {
+  const directory = new Inode(procVolume, 'directory', 0o500);
+  for (const { tcp } of listEndpoints(process)) {
+    if (tcp === null) continue;
+    const link = Object.assign(new Inode(procVolume, 'symlink', 0o700), { target: `socket:[${tcp.inode}]` });
+    directory.entries.set(String(tcp.inode), link);
+  }
+  return directory;
+};
 
 const HOST_FILES: Readonly<Record<string, (host: Host) => string>> = {
   uptime: ({ uptimeMs }) => `${(Math.floor(uptimeMs / 10) / 100).toFixed(2)} 0.00\n`,
@@ -21,6 +49,7 @@ const HOST_FILES: Readonly<Record<string, (host: Host) => string>> = {
 
 const PROCESS_FILES: Readonly<Record<string, (process: Process) => string>> = {
   cmdline: ({ argv }) => `${argv.join('\0')}\0`,
+  'net/tcp': ({ host }) => formatTcpTable(host),
   comm: ({ name }) => `${name.slice(0, 15)}\n`,
   stat: ({ pid, name, host, startedAtMs, cpuMs }) =>
     `${pid} (${name.slice(0, 15)}) S ${'0 '.repeat(10)}${Math.floor(cpuMs / 10)} ${'0 '.repeat(7)}${Math.floor((startedAtMs - host.bootedAtMs) / 10)} 0 0\n`,
@@ -43,10 +72,13 @@ export const findProcEntry = (path: string): Inode | undefined => {
     for (const pid of host.processes.keys()) directory.entries.set(String(pid), directory);
     return directory;
   }
-  const [first = '', name] = path.split('/');
+  const [first = '', ...names] = path.split('/');
+  const [name, descriptor] = names;
   const process = first === 'self' ? getCurrentProcess() : host.processes.get(Number(first));
   if (process !== undefined && name === undefined) return new Inode(procVolume, 'directory', 0o555);
-  const text = process === undefined ? HOST_FILES[path]?.(host) : PROCESS_FILES[name ?? '']?.(process);
+  if (process !== undefined && name === 'fd')
+    return descriptor === undefined ? listDescriptors(process) : listDescriptors(process).entries.get(descriptor);
+  const text = process === undefined ? HOST_FILES[path]?.(host) : PROCESS_FILES[names.join('/')]?.(process);
   if (text === undefined) return undefined;
   const data = Buffer.from(text);
   return Object.assign(new Inode(procVolume, 'file', 0o444), { content: { data, size: data.length } });

@@ -5,7 +5,7 @@ import net from 'node:net';
 import { Duplex } from 'node:stream';
 import { createInode, findEntry } from '../kernel/files';
 import { getCurrentProcess, type Host, hosts, type Process } from '../kernel/host';
-import { canConnect, drawLatencyMs, Endpoint, type Packet } from '../kernel/network';
+import { canConnect, drawLatencyMs, Endpoint, isPortCut, type Packet } from '../kernel/network';
 import { systemError } from '../kernel/system-error';
 import type { Inode } from '../kernel/volume';
 import { schedule } from '../kernel/world';
@@ -37,6 +37,7 @@ const ANY_ADDRESS = '0.0.0.0';
 const listeners = new Map<Inode | string, Listener>();
 const listenersByServer = new WeakMap<Server, Listener>();
 let portCount = 0;
+let inodeCount = 0;
 
 const nextEphemeralPort = (): number => 32_768 + (portCount++ % 28_000);
 
@@ -188,7 +189,7 @@ export class Socket extends Duplex {
     const remotePort = Number(target.port);
     const attempt = (): void => {
       if (remoteAddress === undefined) this.destroy(systemError('ENOTFOUND', 'getaddrinfo', target.host));
-      else if (to !== undefined && canConnect(from, to, onStorage && 'storage')) {
+      else if (to !== undefined && canConnect(from, to, onStorage && 'storage') && !isPortCut(from, to, remotePort)) {
         const localAddress = isLoopback ? '127.0.0.1' : from.address;
         Object.assign(this, { localAddress, localPort: nextEphemeralPort(), remoteAddress, remotePort });
         this.#establish(findListener(to, remoteAddress, remotePort));
@@ -196,6 +197,14 @@ export class Socket extends Duplex {
       else schedule(retryMs, () => this.destroyed || this.#connectToPort(target, 2 * retryMs));
     };
     schedule(to === undefined ? 0 : drawLatencyMs(from, to) + drawLatencyMs(to, from), attempt);
+  }
+
+  /** Makes a TCP connection visible in /proc. */
+  #publishAddresses(): void {
+    const { localAddress, localPort, remoteAddress, remotePort } = this;
+    if (!localAddress || !localPort || !remoteAddress || !remotePort) return;
+    const local = { address: localAddress, port: localPort };
+    this.endpoint.tcp = { local, remote: { address: remoteAddress, port: remotePort }, inode: ++inodeCount };
   }
 
   /** The kernel accepts a connection even if the server's process is frozen. */
@@ -213,6 +222,7 @@ export class Socket extends Duplex {
     });
     Object.assign(accepted.endpoint, { peer: this.endpoint, isTcpServer: this.remotePort !== undefined });
     this.endpoint.peer = accepted.endpoint;
+    for (const socket of [this, accepted]) socket.#publishAddresses();
     const accept = (): void => {
       if (listenersByServer.get(server) !== listener) accepted.endpoint.close('reset');
       else {

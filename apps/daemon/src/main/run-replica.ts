@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { getAgentDir } from '@quorate/agent/agent-dir';
 import { releaseEtcdReserve } from '@quorate/agent/etcd-reserve';
 import { AppError, errorChain, toAppError } from '@quorate/core/errors/app-error';
-import { exitReasons } from '@quorate/core/exit-reasons/exit-reasons';
+import { type EtcdStopReason, exitReasons } from '@quorate/core/exit-reasons/exit-reasons';
 import type { EtcdFlags } from '@quorate/etcd/api';
 import { reapOrphan } from '@quorate/etcd/orphan';
 import { createLatch, untilAborted } from '@quorate/kit/abort';
@@ -209,7 +209,7 @@ const startAndServe = async (baseOptions: RunOptions, run: RunContext): Promise<
     supervisor: null,
     fence: null,
     relay: null,
-    defragmentOnStart: false,
+    restartReason: null,
   };
   try {
     await joinAndServe(options, run, runState);
@@ -232,8 +232,8 @@ type RunState = {
   /** Set if this replica's data was found to differ from the majority's. etcd is then not started. */
   fence: Fence | null;
   relay: EtcdFlags['relay'];
-  /** True if etcd must defragment its database at its next start. */
-  defragmentOnStart: boolean;
+  /** Why this replica has stopped etcd, until etcd starts again. */
+  restartReason: EtcdStopReason | null;
 };
 
 /** Joins a cluster if the boot plan requires it, spawns etcd, and serves. */
@@ -288,6 +288,10 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
         await untilAborted(signal);
         throw toAppError(signal.reason);
       }
+      const { relay, restartReason } = runState;
+      runState.restartReason = null;
+      // This member was running a moment ago, and each check would wait for the replicas that are still unreachable.
+      if (restartReason === 'connections-stalled') return { initialCorruptCheck: false, relay };
       await waitForDuplicateToStop({ ...context, cachedMembers }, signal);
       await (staleDataCheck ?? staleData.check(signal));
       staleDataCheck = null;
@@ -301,7 +305,7 @@ const joinAndServe = async (options: RunOptions, run: RunContext, runState: RunS
       return {
         initialCorruptCheck: peers?.areRunning === true && !isDataTrusted,
         relay: runState.relay ?? null,
-        defragmentOnStart: runState.defragmentOnStart,
+        defragmentOnStart: restartReason === 'standby-defragments',
       };
     },
   });
@@ -387,7 +391,7 @@ const createEtcdControls = (
   },
   restartLocalEtcd: (reason, relay) => {
     runState.relay = relay ?? runState.relay;
-    runState.defragmentOnStart = reason === 'standby-defragments';
+    runState.restartReason = reason;
     supervisor.restart(reason);
   },
 });

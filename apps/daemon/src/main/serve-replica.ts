@@ -19,6 +19,7 @@ import { disconnectFormerMembers } from '../modules/cluster/membership/disconnec
 import { publishCertificateSerials, writeLocalReplicaRecord } from '../modules/cluster/membership/local-replica-record';
 import { watchDepartures } from '../modules/cluster/membership/service';
 import type { EtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
+import { watchStalledConnections } from '../modules/cluster/supervisor/stalled-connections';
 import { transferLeadershipBeforeStop } from '../modules/cluster/supervisor/transfer-leadership';
 import { listVirtualUrls } from '../modules/cluster/supervisor/urls';
 import { stopEtcdForDataSwitch } from '../modules/cluster-restore/restore/service';
@@ -100,6 +101,12 @@ export const serveReplica = async (deps: ServeDeps): Promise<void> => {
     writeReplicaRecord: (callSignal) => writeLocalReplicaRecord(context, host.etcdVersion, callSignal),
     onChange: wakeObserver,
     reportHealth: context.setAddress,
+  });
+  watchStalledConnections({
+    ...context,
+    flags: deps.prepared.flags,
+    getEtcdPid: () => supervisor.process()?.pid,
+    restartEtcd: () => deps.restartLocalEtcd('connections-stalled'),
   });
   handlers.addresses = addresses;
   handlers.replica = createReplicaApi(context, modules, addresses);

@@ -206,6 +206,13 @@ export const exitReasons = {
     duration: 'Less than a second',
     recovery: 'Automatic: the supervisor restarts etcd immediately',
   },
+  'connections-stalled': {
+    ends: 'etcd',
+    when: "A network outage has ended, but etcd's old connections still wait for TCP's next retransmission, which can take two minutes",
+    decidedBy: 'This replica, if its etcd has no quorum although a majority of the voters accepts new connections',
+    duration: '1 to 2 seconds',
+    recovery: 'Automatic: the supervisor restarts etcd immediately',
+  },
   'peer-addresses-changed': {
     ends: 'etcd',
     when: 'etcd has no leader, and the addresses of other members differ from its member list',

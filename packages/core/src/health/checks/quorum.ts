@@ -78,7 +78,7 @@ export const quorumChecks = {
             'Enough voters are running, but the etcd member of this host has been without a leader for more than ten seconds.',
           evidence: `${reachable} of ${voters} voters respond to status requests`,
           remedy:
-            'Check that the hosts can reach each other on the etcd peer port (2380 by default). If the hosts are overloaded, reduce their load or raise etcd.election_timeout.',
+            'After a network outage, the quorum returns automatically within seconds. If it does not, check that no firewall blocks the etcd peer port (2380 by default). If the hosts are overloaded, reduce their load or raise etcd.election_timeout.',
         };
       return {
         ...common,

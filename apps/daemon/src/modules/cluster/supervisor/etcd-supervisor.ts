@@ -137,7 +137,7 @@ export const startEtcdSupervisor = (deps: SupervisorDeps): EtcdSupervisor => {
       deps.logger.info({ reason }, 'restarting etcd');
       isRestartRequested = child !== null;
       // The grace period is short because etcd would wait for dead connections, and killing etcd is safe.
-      void child?.stop({ graceMs: 1_000 });
+      void child?.stop({ graceMs: reason === 'connections-stalled' ? 0 : 1_000 });
     },
     stop: async (reason, options) => {
       if (!stopping.signal.aborted) deps.logger.info({ reason }, 'stopping etcd');
