@@ -4,7 +4,7 @@
  */
 import { AppError, isAppError, toAppError } from '@quorate/core/errors/app-error';
 import { type ApiRequest, type Send, unreachableError } from './exchange';
-import { describeReason } from './failure-reason';
+import { describeReason, STALLED } from './failure-reason';
 import { type KeyReleases, requireUnexpiredKey } from './idempotency-key';
 import { onAbort } from './on-abort';
 import { readReplicas } from './parse-response';
@@ -78,8 +78,13 @@ export const call = async (
     requireUnexpiredKey(deps.ports, request);
     const { url } = deps.selector.current();
     const token = deps.credentials.get();
+    const onResend = (): void => {
+      // The first copy may still arrive, so the key must not be released.
+      isFirstAttempt = false;
+      retryState.mayBeApplied = request.kind === 'mutation';
+    };
     try {
-      const output = await attemptOnce(deps, request, { url, token, signal });
+      const output = await attemptOnce(deps, request, { url, token, signal, onResend });
       if (isFirstAttempt) deps.keyReleases.add(request);
       return output;
     } catch (thrown) {
@@ -140,13 +145,19 @@ const prepareRetry = async (
     else throw error;
     return;
   }
-  if (blamesEndpoint(error.code) && !(await selector.suspect(url, getFailureReason(error))))
+  if (needsSearch(error) && !(await selector.suspect(url, getFailureReason(error))))
     throw noReplicaError(selector, error);
   retryState.failures += 1;
   const hasFailedOver = selector.current().url !== url;
   if (!hasFailedOver || verdict.afterMs > 0)
     await ports.sleep(Math.max(verdict.afterMs, backoffMs(retryState.failures)), signal);
 };
+
+/**
+ * Returns true if the client should probe the replicas before it retries. After a stalled connection, the probes could
+ * wait on other dead connections, and the watchdog notices a dead replica anyway.
+ */
+export const needsSearch = (error: AppError): boolean => blamesEndpoint(error.code) && error.data.reason !== STALLED;
 
 /** Lengthens a delay randomly by up to half, so that rejected clients do not all return together. */
 export const withJitter = (delayMs: number): number => delayMs * (1 + Math.random() / 2);
@@ -172,7 +183,7 @@ const getResponseTimeoutMs = ({ path, kind }: ApiRequest): number => {
 const attemptOnce = async (
   { send, selector, watchdog, project, keyReleases }: CallDeps,
   request: ApiRequest,
-  { url, token, signal }: Attempt,
+  { url, token, signal, onResend }: Attempt & { readonly onResend: () => void },
 ): Promise<unknown> => {
   const { failoverSignal } = selector.current();
   const attempt = new AbortController();
@@ -181,7 +192,15 @@ const attemptOnce = async (
   const watch = watchdog.watch(url);
   try {
     const releasedKeys = request.kind === 'mutation' ? keyReleases.take() : [];
-    const target = { url, token, project, releasedKeys, signal: attempt.signal, onPulse: watch.recordResponse };
+    const target = {
+      url,
+      token,
+      project,
+      releasedKeys,
+      signal: attempt.signal,
+      onPulse: watch.recordResponse,
+      onResend,
+    };
     const output = await send(request, target);
     watch.recordResponse();
     selector.recordResponse(url);

@@ -51,6 +51,8 @@ export type RequestTarget = {
   readonly signal: AbortSignal;
   /** Called while a call waits, if its connection shows that the replica is alive. */
   readonly onPulse?: () => void;
+  /** Called when the transport sends the request a second time. Either copy may then still arrive. */
+  readonly onResend?: () => void;
 };
 /** Sends one attempt of a call. It has the results and errors of `sendRequest`. */
 export type Send = (request: ApiRequest, target: RequestTarget) => Promise<unknown>;
@@ -66,6 +68,8 @@ export type StreamRequest = {
   readonly onOpen: () => void;
   /** Called whenever the replica has sent something. */
   readonly onBytes: () => void;
+  /** Called if the replica announces after how many milliseconds of silence the stream is dead. */
+  readonly onSilenceLimit?: (limitMs: number) => void;
 };
 
 /** A query with a longer input is sent with POST, because replicas and proxies limit the length of a URL. */
@@ -135,6 +139,7 @@ export async function* openStream(
       parser.feed(decoder.decode(chunk, { stream: true }));
       for (const { event: type = 'message', data, id } of events.splice(0)) {
         if (type === 'serialized-error') throw toStreamError(data, target.url);
+        if (type === 'connected') announceSilenceLimit(stream, data);
         if (type === 'return') throw unreachableError(target.url, 'ended');
         eventId = id ?? eventId;
         if (type === 'message') yield { data: JSON.parse(data), eventId: eventId || undefined };
@@ -146,6 +151,12 @@ export async function* openStream(
   }
   throw unreachableError(target.url, 'ended');
 }
+
+const announceSilenceLimit = (stream: StreamRequest, text: string): void => {
+  const options = tryParseJson(text) as { readonly reconnectAfterInactivityMs?: unknown } | null | undefined;
+  const limitMs = options?.reconnectAfterInactivityMs;
+  if (typeof limitMs === 'number') stream.onSilenceLimit?.(limitMs);
+};
 
 /**
  * Creates the `DAEMON_UNREACHABLE` error for a silent replica, a refused or broken connection, or a gateway error. The

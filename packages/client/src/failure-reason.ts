@@ -1,8 +1,12 @@
+/** The reason for a connection that has died silently. The replica is not at fault, so the client does not fail over. */
+export const STALLED = 'stalled';
+
 /** Maps the reason codes in `data.reason` and in the endpoint list to text for error messages. */
 const DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
   ['left', 'the client switched to another replica'],
   ['no connection', 'connection failed'],
   ['connection lost', 'connection lost'],
+  [STALLED, 'connection stalled'],
   ['ended', 'connection closed'],
   ['reset', 'connection reset'],
   ['refused', 'connection refused'],

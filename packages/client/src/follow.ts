@@ -3,16 +3,16 @@
  * last event. The subscription ends only when its signal aborts or an error is permanent.
  */
 import { type AppError, toAppError } from '@quorate/core/errors/app-error';
-import { backoffMs, type CallDeps, ensureFreshToken, getFailureReason, withJitter } from './call';
+import { backoffMs, type CallDeps, ensureFreshToken, getFailureReason, needsSearch, withJitter } from './call';
 import { type ServerEvent, type StreamRequest, unreachableError } from './exchange';
+import { STALLED } from './failure-reason';
 import { readReplicas } from './parse-response';
-import { SILENT } from './replica-selector';
-import { blamesEndpoint, decideRetry, getBudgetDelayMs } from './retry';
+import { decideRetry, getBudgetDelayMs } from './retry';
 
-/** The daemon sends a ping every 10 s. This timeout detects a dead stream that a proxy keeps open. */
+/** This timeout detects a dead stream unless the replica announces a shorter one. Version 0.6.0 pings every 10 s. */
 const SILENCE_TIMEOUT_MS = 25_000;
 
-export type Stream = Omit<StreamRequest, 'onBytes'> & {
+export type Stream = Omit<StreamRequest, 'onBytes' | 'onSilenceLimit'> & {
   readonly onEvent: (event: ServerEvent) => void;
   /** Called when the stream is lost, before the client reconnects. */
   readonly onLost: (error: AppError) => void;
@@ -73,7 +73,7 @@ const prepareReconnect = async (
   }
   if (decideRetry({ kind: 'subscription', hasKey: false, code: error.code }).next === 'give-up') throw error;
   stream.onLost(error);
-  if (blamesEndpoint(error.code)) await deps.selector.suspect(url, getFailureReason(error));
+  if (needsSearch(error)) await deps.selector.suspect(url, getFailureReason(error));
   // The first attempt on another replica is made without a delay.
   if (deps.selector.current().url === url || failures > 1) await deps.ports.sleep(backoffMs(failures), stream.signal);
 };
@@ -88,10 +88,11 @@ async function* readConnection(
   const silence = new AbortController();
   const watch = watchdog.watch(target.url);
   let timer: ReturnType<typeof setTimeout> | undefined;
+  let silenceLimitMs = SILENCE_TIMEOUT_MS;
   const onBytes = (): void => {
     watch.recordResponse();
     clearTimeout(timer);
-    timer = setTimeout(() => silence.abort(), SILENCE_TIMEOUT_MS);
+    timer = setTimeout(() => silence.abort(), silenceLimitMs);
   };
   try {
     onBytes();
@@ -99,6 +100,10 @@ async function* readConnection(
       {
         ...stream,
         onBytes,
+        onSilenceLimit: (limitMs) => {
+          silenceLimitMs = limitMs;
+          onBytes();
+        },
         onOpen: () => {
           selector.recordResponse(target.url);
           stream.onOpen();
@@ -114,7 +119,7 @@ async function* readConnection(
   } catch (error) {
     if (stream.signal.aborted) throw error;
     if (failoverSignal.aborted) throw unreachableError(target.url, 'left', error);
-    if (silence.signal.aborted) throw unreachableError(target.url, SILENT, error);
+    if (silence.signal.aborted) throw unreachableError(target.url, STALLED, error);
     throw error;
   } finally {
     clearTimeout(timer);

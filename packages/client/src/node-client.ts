@@ -35,6 +35,7 @@ export const openNodeSocket = (
       }
       socket.send(text);
     },
+    countBytes: () => connection?.bytesRead ?? 0,
     // A silent replica would never complete the closing handshake.
     close: () => socket.terminate(),
     addEventListener: (type: string, listener: (event: { readonly data: unknown }) => void) =>

@@ -21,6 +21,8 @@ export type FetchResponse = Pick<Response, 'ok' | 'status' | 'text'> & {
 export type ClientSocket = {
   send(text: string): void;
   close(): void;
+  /** Returns the number of bytes received so far, including those of an incomplete message. Browsers cannot tell. */
+  countBytes?(): number;
   addEventListener(type: 'open' | 'close' | 'error', listener: () => void): void;
   addEventListener(type: 'message', listener: (event: { readonly data: unknown }) => void): void;
 };

@@ -3,7 +3,7 @@
  * gets its own request, a subscription uses server-sent events, and a live query polls.
  */
 import { type LiveResult, SOCKET_LIMITS, SOCKET_PATH } from '@quorate/core/api/socket';
-import { isAppError } from '@quorate/core/errors/app-error';
+import { type AppError, isAppError } from '@quorate/core/errors/app-error';
 import {
   openStream,
   problemToError,
@@ -15,8 +15,10 @@ import {
   toInputText,
   unreachableError,
 } from './exchange';
+import { STALLED } from './failure-reason';
 import { onAbort } from './on-abort';
 import type { ClientPorts } from './ports';
+import { createResendingFetch } from './resend-lost';
 import { isRetryableCode } from './retry';
 import { createSocketConnection, type Notice, type SocketConnection } from './socket-connection';
 
@@ -42,22 +44,31 @@ export const createTransport = (
   const connections = new Map<string, SocketConnection>();
   const blockedUntilMs = new Map<string, number>();
   const markBlocked = (url: string): void => void blockedUntilMs.set(url, ports.monotonic() + BLOCKED_MS);
-  const findConnection = ({ url, token }: RequestTarget, maxOpen: number): SocketConnection | undefined => {
-    if (ports.openSocket === undefined || token === null) return undefined;
+  const handshakeTimeoutMs = HANDSHAKE_TIMEOUT_MS[callsUseSocket ? 'calls' : 'streams'];
+  /** Returns the endpoint's usable connection, which may be new, or undefined if HTTP must be used. */
+  const connect = (url: string, stalledMs?: number): SocketConnection | undefined => {
     const known = connections.get(url);
-    if (known?.isUsable()) return known.countOpen() < USABLE_SHARE * maxOpen ? known : undefined;
-    if (ports.monotonic() < (blockedUntilMs.get(url) ?? 0)) return undefined;
+    if (known?.isUsable()) return known;
+    if (ports.openSocket === undefined || ports.monotonic() < (blockedUntilMs.get(url) ?? 0)) return undefined;
     const socket = ports.openSocket(url.replace(/^http/, 'ws') + SOCKET_PATH);
-    connections.set(
-      url,
-      createSocketConnection(socket, ports, HANDSHAKE_TIMEOUT_MS[callsUseSocket ? 'calls' : 'streams']),
-    );
+    const replace = (nextStalledMs: number | undefined): boolean => connect(url, nextStalledMs)?.isOpen() ?? true;
+    const { monotonic } = ports;
+    connections.set(url, createSocketConnection(socket, { monotonic, handshakeTimeoutMs, stalledMs, replace }));
     return connections.get(url);
+  };
+  const findConnection = ({ url, token }: RequestTarget, maxOpen: number): SocketConnection | undefined => {
+    const connection = token === null ? undefined : connect(url);
+    return connection !== undefined && connection.countOpen() < USABLE_SHARE * maxOpen ? connection : undefined;
+  };
+  const fetchFor = createResendingFetch(ports);
+  const sendOverHttp: Send = (request, target) => {
+    const isRepeatable = request.kind === 'query' || request.key !== null;
+    return sendRequest(isRepeatable ? { fetch: fetchFor(target) } : ports, request, target);
   };
 
   const sendAfterFailedHandshake: Send = async (request, target) => {
     try {
-      const output = await sendRequest(ports, request, target);
+      const output = await sendOverHttp(request, target);
       markBlocked(target.url);
       return output;
     } catch (error) {
@@ -69,7 +80,7 @@ export const createTransport = (
     const connection = callsUseSocket ? findConnection(target, SOCKET_LIMITS.requests) : undefined;
     const inputText = connection && toInputText(request);
     if (connection === undefined || inputText === undefined || inputText.length > MAX_INPUT_CHARS)
-      return sendRequest(ports, request, target);
+      return sendOverHttp(request, target);
     return new Promise((resolve, reject) => {
       const { url, token, project, releasedKeys, signal } = target;
       signal.throwIfAborted();
@@ -85,9 +96,8 @@ export const createTransport = (
         if (notice.type === 'pulse') target.onPulse?.();
         else if (notice.type === 'result') resolve(notice.data);
         else if (notice.type === 'error') reject(problemToError(notice.problem, null));
-        else if (notice.type !== 'declined') reject(unreachableError(url, 'connection lost'));
-        else
-          resolve(notice.isBlocked ? sendAfterFailedHandshake(request, target) : sendRequest(ports, request, target));
+        else if (notice.type !== 'declined') reject(toLostError(url, notice));
+        else resolve(notice.isBlocked ? sendAfterFailedHandshake(request, target) : sendOverHttp(request, target));
       });
       // The signal belongs to this attempt alone, so the listener does not have to be removed.
       signal.addEventListener('abort', () => {
@@ -105,9 +115,15 @@ export const createTransport = (
         if (isBlocked) markBlocked(target.url);
         stream.onOpen();
       };
-      return yield* (stream.refreshMs === undefined ? openStream : poll)(ports, { ...stream, onOpen }, target);
+      const httpPorts = { ...ports, fetch: fetchFor(target) };
+      return yield* (stream.refreshMs === undefined ? openStream : poll)(httpPorts, { ...stream, onOpen }, target);
     },
   };
+};
+
+const toLostError = (url: string, { type }: Notice): AppError => {
+  if (type === 'stalled') return unreachableError(url, STALLED);
+  return unreachableError(url, type === 'end' ? 'ended' : 'connection lost');
 };
 
 /** Returns without an event if the stream is declined. */
@@ -139,7 +155,7 @@ async function* readSocket(
       else if (notice.type === 'event') yield notice;
       else if (notice.type === 'open') onOpen();
       else if (notice.type === 'error') throw problemToError(notice.problem, null);
-      else throw unreachableError(url, notice.type === 'end' ? 'ended' : 'connection lost');
+      else throw toLostError(url, notice);
     }
   } finally {
     stop();

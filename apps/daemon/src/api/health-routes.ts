@@ -3,12 +3,14 @@
  * limited, and also respond while the replica starts or stops. Every response is based on a new check by the health
  * service, so that at most one replica reports that it is the leader.
  */
+
 import { AppError, errorChain } from '@quorate/core/errors/app-error';
 import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import * as z from 'zod';
 import type { Readiness } from '../modules/cluster/status/readiness';
 import type { ApiServices } from '../platform/rpc/services';
+import { trackRunningRequests } from './running-requests';
 
 /** The schema of the response body of all health endpoints. */
 export const HEALTH_BODY = z.object({ status: z.enum(['ok', 'fail']), reason: z.string().nullable() });
@@ -156,6 +158,7 @@ export const registerHealthRoutes = (
   deps: { readonly health: () => ApiServices['health'] | null; readonly closing?: AbortSignal },
 ): void => {
   const sharedCheck = createSharedCheck(deps.health);
+  const listRunning = trackRunningRequests(fastify);
   const check = async (): Promise<Readiness> =>
     deps.closing?.aborted ? { ...NOT_READY, reason: 'this replica is stopping' } : sharedCheck();
   const config = { isHealthCheck: true, rateLimit: false } as const;
@@ -165,7 +168,8 @@ export const registerHealthRoutes = (
     method,
     url: '/healthz',
     config,
-    handler: async (_request, reply) => sendVerdict(reply, 200, { ok: true, reason: null }),
+    handler: async (request, reply) =>
+      reply.header('cache-control', 'no-store').send({ status: 'ok', reason: null, running: listRunning(request) }),
   });
   for (const route of CHECKED_ROUTES) {
     fastify.route({

@@ -209,7 +209,9 @@ export type ProcedureMeta = {
 
 /** The interval between the SSE comments that keep an event stream open through proxies. */
 export const SSE_PING_MS = 10_000;
-const SSE_CLIENT = { reconnectAfterInactivityMs: 25_000 };
+/** tRPC's streams ping more often, and announce to the client after which silence their connection is dead. */
+const TRPC_PING_MS = 1_500;
+const SSE_CLIENT = { reconnectAfterInactivityMs: 5_000 };
 
 /** Creates a tRPC instance whose subscriptions send a ping after `pingMs` milliseconds without an event. */
 export const createTrpc = (pingMs: number) =>
@@ -227,4 +229,4 @@ export const createTrpc = (pingMs: number) =>
     });
 
 /** The tRPC instance from which all routers and procedures are built. */
-export const t = createTrpc(SSE_PING_MS);
+export const t = createTrpc(TRPC_PING_MS);
