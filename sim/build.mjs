@@ -73,6 +73,7 @@ async function bundle(files, outfile, mutation) {
     banner: {
       js: "import { createRequire as __createRequire } from 'node:module'; const require = __createRequire(import.meta.url);",
     },
+    loader: { '.service': 'text' },
     plugins: [plugin],
     logLevel: 'error',
   });

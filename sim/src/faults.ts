@@ -195,3 +195,12 @@ export const silenceConnections = (host: Host): Repair => {
 /** Drops the packets of the TCP connections to one port of a host. Its own connections to other hosts keep working. */
 export const blockPort = (host: Host, port: number): Repair =>
   inject(host, `port ${port} is blocked`, addNetworkFault({ cutsPort: port, matches: (_from, to) => to === host }));
+
+/**
+ * Sends SIGSTOP, after which Quorate restarts the process. `freezeProcess` instead models a process that gets no CPU
+ * time or waits in the kernel, which nothing restarts.
+ */
+export const stopProcess = (process: Process): Repair => {
+  process.kill('SIGSTOP');
+  return inject(process.host, `${process.name} is stopped`, () => process.kill('SIGCONT'));
+};

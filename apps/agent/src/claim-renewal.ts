@@ -17,6 +17,7 @@ import type { Launcher } from '@quorate/qemu/launcher';
 import { isAlive } from '@quorate/qemu/process';
 import type { ClaimFiles } from './claim-files';
 import type { AgentContext } from './context';
+import { isHelperRunning } from './frozen-helpers';
 import {
   applyGrant,
   getTimeLeftMs,
@@ -28,7 +29,7 @@ import {
 } from './held-claim';
 import { sinceBootMs, startWatchdog } from './watchdog';
 
-type Context = Pick<AgentContext, 'callReplica' | 'clock' | 'logger' | 'signal'>;
+type Context = Pick<AgentContext, 'callReplica' | 'clock' | 'dir' | 'logger' | 'signal'>;
 export type HoldOptions = {
   readonly signal: AbortSignal;
   /**
@@ -156,9 +157,9 @@ const renew = async ({ callReplica, files }: Renewer, claim: HeldClaim, signal: 
   applyGrant(claim, { ...grant, requestedAtMs }, files);
 };
 
-const ensureWatchdog = async ({ files, launcher }: Renewer, claim: HeldClaim): Promise<void> => {
+const ensureWatchdog = async ({ dir, files, launcher }: Renewer, claim: HeldClaim): Promise<void> => {
   const { spec, process, watchdog, renewal } = claim;
-  if (watchdog !== null && (await isAlive(watchdog))) return;
+  if (watchdog !== null && (await isHelperRunning(watchdog, { agentDir: dir, service: 'vm-watchdog' }))) return;
   claim.isWatched = false;
   claim.watchdog = await startWatchdog(launcher, {
     process,

@@ -16,6 +16,7 @@ import { isAlive } from '@quorate/qemu/process';
 import * as z from 'zod';
 import { NO_DEADLINE_MS } from './claim-files';
 import type { AgentContext } from './context';
+import { isHelperRunning } from './frozen-helpers';
 import { formatDeadline } from './watchdog';
 
 type HostWatchdogOptions = {
@@ -101,7 +102,7 @@ export const startHostWatchdog = async (
   }
 
   const ensureFeeder = async (): Promise<void> => {
-    if (feeder !== null && (await isAlive(feeder))) {
+    if (feeder !== null && (await isHelperRunning(feeder, { agentDir, service: 'watchdog-feeder' }))) {
       if (clock.monotonic() - startedAtMs >= ARMED_AFTER_MS) failure = null;
       return;
     }

@@ -1,6 +1,7 @@
 /** Starts an agent: first its services, and then its links to the replicas and its heartbeat. */
 
 import { freemem } from 'node:os';
+import { dirname } from 'node:path';
 import type { LogQuery, ReadLogOutput } from '@quorate/core/api/diagnostics';
 import { nodeLogCall } from '@quorate/core/api/diagnostics';
 import { hostRelayCall } from '@quorate/core/api/host-service';
@@ -11,6 +12,7 @@ import { MAX_NODE_ADDRESSES } from '@quorate/core/nodes/node';
 import { nodeCalls, nodeRequests } from '@quorate/core/nodes/node-wire';
 import { freeBytes } from '@quorate/host/disk';
 import { localIpv4Networks } from '@quorate/host/local-addresses';
+import { COLLECT_RESTARTS_EVERY_MS, collectRestarts } from '@quorate/host/restart-notes';
 import { callHostService } from '@quorate/host/service/socket';
 import { runLoop } from '@quorate/kit/loop';
 import { DIRECT, type ProxySettings } from '@quorate/kit/proxy-settings';
@@ -38,6 +40,8 @@ export type AgentOptions = {
   readonly proxySettings?: ProxySettings;
   /** Reads the log of this process for `nodeLogCall`. Default: the log is empty. */
   readonly readLog?: (query: LogQuery) => ReadLogOutput;
+  /** True if the agent reports the restarts of frozen processes, which a replica does itself. */
+  readonly reportsRestarts?: boolean;
   /** Called after every heartbeat, whether it succeeded or not. */
   readonly onHeartbeat?: (status: AgentStatus) => Promise<void>;
 };
@@ -50,9 +54,10 @@ export type AgentOptions = {
  */
 export const startAgent = async (
   context: BaseContext,
-  { config, membership, hostServiceDir = null, proxySettings = DIRECT, readLog, onHeartbeat }: AgentOptions,
+  { config, membership, hostServiceDir = null, proxySettings = DIRECT, readLog, ...options }: AgentOptions,
 ): Promise<(urls: readonly string[]) => void> => {
   const { clock, dir, logger, signal } = context;
+  const { onHeartbeat, reportsRestarts } = options;
   const { handle, serve, dispatch } = createDispatcher(context);
   const { callReplica, dial, changes, getLocalAddress, isRemoved } = createDialer(context, { membership, dispatch });
   const getHost = () => config.transfer_address || getLocalAddress();
@@ -106,6 +111,10 @@ export const startAgent = async (
     run: sendHeartbeat,
   });
   context.closer.push('heartbeats', () => heartbeats.done);
+  const reportRestarts = () =>
+    collectRestarts(dirname(dir), (service) => callReplica(nodeRequests.reportRestart, { service }, signal));
+  if (reportsRestarts)
+    runLoop({ name: 'restart-notes', everyMs: COLLECT_RESTARTS_EVERY_MS, clock, logger, signal, run: reportRestarts });
   const announce = (announceSignal: AbortSignal): Promise<void> => {
     isShuttingDown = true;
     return sendHeartbeat(announceSignal);

@@ -44,8 +44,8 @@ const LOAD_CPUS = Number(process.env['TEST_LOAD_CPUS'] ?? availableParallelism()
 
 const signalDaemon = (signal: string) => `systemctl kill --kill-whom=main --signal=${signal} quorated`;
 const CONTROL_PLANE_FAULTS = [
+  // Both frozen processes are replaced within seconds.
   { title: 'freeze quorated', start: signalDaemon('STOP'), end: signalDaemon('CONT') },
-  // The daemon may have replaced the frozen process.
   { title: 'freeze etcd', start: 'pkill -STOP --exact etcd', end: 'pkill -CONT --exact etcd || true' },
   { title: 'stop quorated and etcd', start: 'systemctl stop quorated', end: 'systemctl start quorated' },
 ];

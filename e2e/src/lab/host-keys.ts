@@ -1,6 +1,10 @@
-/** Lets the user switch the lab's hosts off and on from its terminal, and reports hosts that exit. */
+/** Lets the user switch the lab's hosts off and on from its terminal, reports hosts that exit, and restarts frozen ones. */
+import { existsSync } from 'node:fs';
+import path from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { getRestartNotesDir } from '@quorate/host/restart-notes';
 import type { Replica } from '../harness/replica';
 import { describeExit } from '../harness/replica-process';
 import { cutPower } from '../harness/vm-processes';
@@ -10,6 +14,16 @@ import type { SpareHost } from './spare-host';
 type Host = SpareHost;
 
 export const SPARE_KEY = 's';
+
+/** The freeze monitor writes its note while it kills the daemon. */
+const NOTE_DELAY_MS = 1_000;
+
+const getNotePath = (dataDir: string): string => path.join(getRestartNotesDir(dataDir), 'quorated');
+
+/** Returns the variable with which a daemon starts its freeze monitor. */
+export const getFreezeMonitorEnv = (hostDir: string) => ({
+  FREEZE_MONITOR_NOTE: getNotePath(path.join(hostDir, 'data')),
+});
 
 /** Kills a host's daemon, etcd, agent and VMs at once, as a power failure would. */
 export const powerOffHost = async (replica: Replica): Promise<void> => {
@@ -38,8 +52,14 @@ export const watchHostKeys = (
 ): void => {
   const hosts = new Map(replicas.map((replica, index) => [String(index), toHost(replica)]));
   hosts.set(SPARE_KEY, spare);
-  const reportExit = async (key: string, { replica }: Host): Promise<void> => {
+  const reportExit = async (key: string, host: Host): Promise<void> => {
+    const { replica } = host;
     const exit = await replica.exited();
+    if (exit.signal === 'SIGKILL') await sleep(NOTE_DELAY_MS);
+    if (exit.signal === 'SIGKILL' && existsSync(getNotePath(replica.dataDir))) {
+      progress.warn(replica.name, 'was frozen');
+      return enqueue(() => start(key, host));
+    }
     const remedy = `to start it, type ${key} and press Enter, or run: kill -USR2 ${process.pid}`;
     if (!signal.aborted) progress.warn(replica.name, `is off (${describeExit(exit)}); ${remedy}`);
   };

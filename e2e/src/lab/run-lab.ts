@@ -16,7 +16,7 @@ import { describeExit } from '../harness/replica-process';
 import { cutPower, hasQemu } from '../harness/vm-processes';
 import { type BringUpContext, bringUp, REMEDY } from './bring-up';
 import { buildDashboard } from './build-dashboard';
-import { powerOffHost, watchHostKeys } from './host-keys';
+import { getFreezeMonitorEnv, powerOffHost, watchHostKeys } from './host-keys';
 import { CEPH_DIR, hasCephCluster, type LabCeph, requireCeph, startLabCeph } from './lab-ceph';
 import { LabError } from './lab-error';
 import {
@@ -88,14 +88,17 @@ export const runLab = async (options: LabOptions): Promise<number> => {
       resume: true,
       deathSignal: 'SIGTERM',
       config: LAB_CONFIG,
-      getDaemonEnv: ceph?.getDaemonEnv ?? (() => hostEnv),
+      getDaemonEnv: (index) => ({
+        ...(ceph?.getDaemonEnv(index) ?? hostEnv),
+        ...getFreezeMonitorEnv(path.join(dir, `quorate-${index}`)),
+      }),
     });
     await waitForFreePorts(cluster, progress).catch(async (error: unknown) => {
       await cluster.networks?.close();
       throw error;
     });
     await prepareNetworks(cluster, progress);
-    const spare = createSpareHost(cluster, range, hostEnv);
+    const spare = createSpareHost(cluster, range, { ...hostEnv, ...getFreezeMonitorEnv(path.join(dir, SPARE)) });
     return await runUntilStopped({ cluster, spare, ceph, subnet: options.subnet, progress });
   } finally {
     await ceph?.close();

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { freeBytes, isSameFileSystem, measureFsync, nearestDirectory } from './disk';
+import { createHangDetector, freeBytes, isSameFileSystem, measureFsync, nearestDirectory } from './disk';
 import { percentile } from './percentile';
 
 let dir = '';
@@ -60,5 +60,27 @@ describe('percentile', () => {
     expect([0, 0.2, 0.5, 0.99, 1].map((share) => percentile(values, share))).toEqual([1, 1, 3, 5, 5]);
     expect(percentile([], 0.5)).toBe(0);
     expect(values).toEqual([5, 1, 4, 2, 3]);
+  });
+});
+
+describe('createHangDetector', () => {
+  /** Probes at the given times without yielding, so the first write stays pending. */
+  const isHungAfter = (timesMs: readonly number[], isWaitingForDisk: boolean): boolean => {
+    let nowMs = 0;
+    const detector = createHangDetector(dir, { monotonic: () => nowMs, now: Date.now }, () => isWaitingForDisk);
+    for (nowMs of timesMs) detector.probe();
+    return detector.isHung();
+  };
+
+  it('reports a write that waits for the disk for ten seconds', () => {
+    expect([isHungAfter([0, 5_000], true), isHungAfter([0, 5_000, 10_000], true)]).toEqual([false, true]);
+  });
+
+  it('does not report a write that waits for the CPU or the thread pool', () => {
+    expect(isHungAfter([0, 5_000, 10_000, 15_000], false)).toBe(false);
+  });
+
+  it('does not count the time in which the process did not run', () => {
+    expect(isHungAfter([0, 60_000], true)).toBe(false);
   });
 });

@@ -1,13 +1,14 @@
 // Measures the latency and free space of file systems, and detects hung disks, for preflight checks and health checks.
 
 import { randomBytes } from 'node:crypto';
-import { constants } from 'node:fs';
+import { constants, readdirSync } from 'node:fs';
 import { utimes } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
-import { syncDirectory } from '@quorate/kit/atomic-file';
+import { tryOrNull } from '@quorate/core/errors/attempt';
 import type { Clock } from '@quorate/kit/clock';
 import { access, nullUnlessHung, open, realpath, rm, stat, statfs } from '@quorate/kit/isolated-fs';
+import { readProcessState } from '@quorate/kit/process-info';
 import { percentile } from './percentile';
 
 /** Imitates etcd's write-ahead log, which appends about one page per batch and then flushes. */
@@ -104,28 +105,56 @@ export const inspectDisk = async (dir: string) => {
   };
 };
 
-/** A busy disk can delay a flush for some seconds. */
-const DISK_HUNG_MS = 10_000;
+/** A busy disk can delay a flush for some seconds. This is just below two intervals of the slowest caller. */
+const DISK_HUNG_MS = 9_500;
+/** A longer time between two probes means that this process did not run, which says nothing about the disk. */
+const MAX_PROBE_GAP_MS = 5_500;
 
 /**
  * Creates a detector for a disk that no longer completes writes. It changes the times of a directory and flushes them,
  * which needs no file and no free space. At most one write is in progress, and a write that fails is no hang.
+ *
+ * A write is also late if the process gets no CPU time or its thread pool is full. The detector therefore counts only
+ * the time in which one system call is pending and a thread waits for a disk.
  */
-export const createHangDetector = (dir: string, clock: Pick<Clock, 'monotonic' | 'now'>) => {
-  let startedAtMs: number | null = null;
+export const createHangDetector = (
+  dir: string,
+  clock: Pick<Clock, 'monotonic' | 'now'>,
+  isWaitingForDisk = hasUninterruptibleThread,
+) => {
+  let isWriting = false;
+  let waitedMs = 0;
+  let probedAtMs = 0;
+  const track = <T>(call: Promise<T>): Promise<T> =>
+    call.finally(() => {
+      waitedMs = 0;
+    });
+  const write = async (): Promise<void> => {
+    const now = new Date(clock.now());
+    await track(utimes(dir, now, now));
+    const handle = await track(open(dir, 'r'));
+    await track(handle.sync()).finally(() => track(handle.close()));
+  };
   return {
-    /** Starts a write unless one is in progress. */
+    /** Starts a write unless one is in progress. Call it at least every five seconds. */
     probe: (): void => {
-      if (startedAtMs !== null) return;
-      startedAtMs = clock.monotonic();
-      const now = new Date(clock.now());
-      void utimes(dir, now, now)
-        .then(() => syncDirectory(dir))
+      const gapMs = Math.min(clock.monotonic() - probedAtMs, MAX_PROBE_GAP_MS);
+      probedAtMs = clock.monotonic();
+      if (isWriting) {
+        waitedMs = isWaitingForDisk() ? waitedMs + gapMs : 0;
+        return;
+      }
+      isWriting = true;
+      void write()
         .catch(() => undefined)
         .then(() => {
-          startedAtMs = null;
+          isWriting = false;
         });
     },
-    isHung: (): boolean => startedAtMs !== null && clock.monotonic() - startedAtMs >= DISK_HUNG_MS,
+    isHung: (): boolean => waitedMs >= DISK_HUNG_MS,
   };
 };
+
+/** Returns true if a thread of this process is in the state D, or if the system does not report the states. */
+const hasUninterruptibleThread = (): boolean =>
+  tryOrNull(() => readdirSync('/proc/self/task'))?.some((id) => readProcessState(`self/task/${id}`) === 'D') ?? true;

@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
+import type { Socket } from 'node:net';
 
 type IpcOptions = {
   readonly env: Readonly<Record<string, string>>;
@@ -22,3 +23,13 @@ export const execWithIpc = (
     signal,
     serialization,
   });
+
+/**
+ * Starts a command that does not keep this process alive, and returns its standard input. The input is no longer
+ * writable once the command has exited or has failed to start. `env` is the command's complete environment.
+ */
+export const execWithInput = (file: string, args: readonly string[], env: IpcOptions['env']): Socket => {
+  const child = spawn(file, args, { env: env as NodeJS.ProcessEnv, stdio: ['pipe', 'ignore', 'ignore'] });
+  child.on('error', () => child.stdin?.destroy()).unref();
+  return (child.stdin as Socket).on('error', () => undefined).unref();
+};

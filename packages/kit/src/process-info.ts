@@ -1,6 +1,7 @@
-// Checks whether a process is still running, even if its PID may have been reused.
+// Checks whether a process is still running or stopped, even if its PID may have been reused.
 
 import { readFile } from 'node:fs/promises';
+import { readKernelFile } from './kernel-file';
 
 /**
  * Returns a string that distinguishes a process from others with the same PID: the boot ID and the start time in clock
@@ -39,6 +40,28 @@ export const isProcessAlive = async (pid: number, startTime: string | null): Pro
     (actual) => actual !== null && (startTime === null || startTime === actual),
     () => hasProcess(pid),
   );
+};
+
+/**
+ * Returns the state letter of proc_pid_stat(5), such as R or D, or an empty string if it cannot be read.
+ *
+ * @param path - The directory of a process or a thread below /proc, such as `self/task/12`.
+ */
+export const readProcessState = (path: string): string => {
+  const stat = readKernelFile(`/proc/${path}/stat`);
+  return stat.charAt(stat.lastIndexOf(')') + 2);
+};
+
+/** Returns true if a signal such as SIGSTOP has stopped the process. */
+export const isProcessStopped = (pid: number): boolean => readProcessState(String(pid)) === 'T';
+
+/** Sends a signal. Returns false if the process has exited or may not be signaled. */
+export const signalProcess = (pid: number, signal: NodeJS.Signals): boolean => {
+  try {
+    return process.kill(pid, signal);
+  } catch {
+    return false;
+  }
 };
 
 /** Returns true if a process has this PID, without opening a file. `kill` would read the PID 0 as a process group. */

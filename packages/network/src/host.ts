@@ -11,7 +11,7 @@ import { AppError } from '@quorate/core/errors/app-error';
 import { exec } from '@quorate/kit/exec';
 import { execDetached } from '@quorate/kit/exec-detached';
 import type { Logger } from '@quorate/kit/logger';
-import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
+import { isProcessAlive, isProcessStopped, processStartTime, signalProcess } from '@quorate/kit/process-info';
 import * as z from 'zod';
 import type { Namespace } from './layout';
 
@@ -102,6 +102,12 @@ export const openHost = async ({ runDir, searchPath, logger }: HostOptions) => {
      * truncates large logs.
      */
     listExited: processes.listExited,
+    /** Continues the programs that a signal has stopped. A restart would close the connections of a load balancer. */
+    continueStopped: async (): Promise<void> => {
+      for (const [name, { pid }] of [...processes.records])
+        if (isProcessStopped(pid) && (await processes.find(name)) === pid && signalProcess(-pid, 'SIGCONT'))
+          logger.warn({ name }, 'continued a program that was stopped');
+    },
     listNamespaces: (): Namespace[] =>
       [...processes.records].filter(([name, { namespace }]) => name === namespace).map(([name]) => name as Namespace),
     /** Creates a namespace unless it exists. Returns true if the namespace is new. */

@@ -41,6 +41,7 @@ type ServiceOptions = {
 };
 
 const SUPERVISE_INTERVAL_MS = 2_000;
+const STOPPED_INTERVAL_MS = 4_000;
 const CHECK_INTERVAL_MS = 20_000;
 const EMPTY_SETTINGS: NodeSettings = {
   nodeIndex: null,
@@ -71,6 +72,9 @@ export const runNetworkService = (options: ServiceOptions): Promise<void> =>
         logger,
         run: () => check('next'),
       }).done,
+      // The other loops can wait for a stopped program.
+      runLoop({ name: 'stopped-programs', everyMs: STOPPED_INTERVAL_MS, signal, logger, run: host.continueStopped })
+        .done,
       runLoop({ name: 'network-programs', everyMs: SUPERVISE_INTERVAL_MS, signal, logger, run: supervise }).done,
     ]);
     stopListening();

@@ -1,4 +1,6 @@
 /** A simulated host on which Quorate is installed. */
+import agentUnit from '../../../deploy/quorate-agent.service';
+import daemonUnit from '../../../deploy/quorated.service';
 import { Host, type Process } from '../kernel/host';
 import { Inode } from '../kernel/volume';
 import type { RunningMember } from '../models/etcd/member';
@@ -37,9 +39,11 @@ export class Server extends Host {
       const run = this.mounts.get('/run');
       run?.setEntry(run.root, 'quorate', new Inode(run, 'directory', 0o755));
     });
-    this.agent = new Service(this, ['/usr/bin/quorate-agent'], (self) => serveAgent(self, this.nodeInvitation));
+    this.agent = new Service(this, { argv: ['/usr/bin/quorate-agent'], unit: agentUnit }, (self) =>
+      serveAgent(self, this.nodeInvitation),
+    );
     const agentService = { start: async () => this.agent.start(), stop: () => this.agent.stop() };
-    this.daemon = new Service(this, ['/usr/bin/quorated'], (self) => {
+    this.daemon = new Service(this, { argv: ['/usr/bin/quorated'], unit: daemonUnit }, (self) => {
       const failpoint = (name: string): void => {
         for (const handler of [...this.failpointHandlers]) handler(name, self);
       };

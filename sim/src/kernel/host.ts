@@ -205,6 +205,11 @@ export class Process implements TaskOwner {
     return this.argv[0]?.split('/').at(-1) ?? '';
   }
 
+  /** True between SIGSTOP and SIGCONT. */
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
   /** Starts the main function. An error that it throws is an unhandled rejection, which fails the simulation. */
   start(program: Program): this {
     const run = async (): Promise<void> => {

@@ -51,8 +51,8 @@ const PROCESS_FILES: Readonly<Record<string, (process: Process) => string>> = {
   cmdline: ({ argv }) => `${argv.join('\0')}\0`,
   'net/tcp': ({ host }) => formatTcpTable(host),
   comm: ({ name }) => `${name.slice(0, 15)}\n`,
-  stat: ({ pid, name, host, startedAtMs, cpuMs }) =>
-    `${pid} (${name.slice(0, 15)}) S ${'0 '.repeat(10)}${Math.floor(cpuMs / 10)} ${'0 '.repeat(7)}${Math.floor((startedAtMs - host.bootedAtMs) / 10)} 0 0\n`,
+  stat: ({ pid, name, host, startedAtMs, cpuMs, isStopped }) =>
+    `${pid} (${name.slice(0, 15)}) ${isStopped ? 'T' : 'S'} ${'0 '.repeat(10)}${Math.floor(cpuMs / 10)} ${'0 '.repeat(7)}${Math.floor((startedAtMs - host.bootedAtMs) / 10)} 0 0\n`,
   status: ({ name }) => `Name:\t${name}\nState:\tS (sleeping)\nVmRSS:\t65536 kB\nThreads:\t1\n`,
   // All mounts have one device number. Otherwise the product would access them through helper processes.
   mountinfo: ({ host }) =>

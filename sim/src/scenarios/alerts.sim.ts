@@ -146,7 +146,7 @@ const PARTIAL_FAULTS: readonly (readonly [name: string, fault: Fault, title: Reg
     /^host-0 is unreachable\.$/,
   ],
   ['a hung system disk', hangDisk, /^The system disk of host-0 does not respond\.$/],
-  ['a full system disk', fillDisk, /^The data disk on host-0 is full\.$/],
+  ['a full system disk', fillDisk, /^The system disk on host-0 is full\.$/],
   ['a slow data disk', (host) => slowDataDisk(host, 15 * SECOND), /^Disk \S+ on host-0 is .*very slow\.$/],
 ];
 

@@ -39,7 +39,7 @@ export const formatHosts = (
   const getUsage = ({ name, isDown }: HostFailure) =>
     toHostUsage(isDown ? undefined : loads.find((load) => load.name === name)?.metrics);
   const columns: Column<HostFailure>[] = [
-    { title: 'HOST', cell: ({ name, isDown }) => (isDown ? `${name} (down)` : name) },
+    { title: 'HOST', cell: ({ name, isDown }) => (isDown ? `${name} (not responding)` : name) },
     { title: 'CPU', align: 'right', cell: (host) => formatPercent(getUsage(host).cpuPercent) },
     { title: 'MEMORY', align: 'right', cell: (host) => formatPercent(getUsage(host).memoryPercent) },
     {

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { findAgentProcess, getAgentDir } from '@quorate/agent/agent-dir';
 import { withParentDeathSignal } from '@quorate/etcd/child-command';
+import { getRestartNotesDir } from '@quorate/host/restart-notes';
 import { AGENT_UNIT, systemctl } from '@quorate/host/systemd';
 import { UNIT_SEARCH_PATH } from '@quorate/host/unit-sandbox';
 import { type Environment, readEnvironment } from '@quorate/kit/environment';
@@ -11,6 +12,7 @@ import type { Logger } from '@quorate/kit/logger';
 import { runLoop } from '@quorate/kit/loop';
 import { findOwnUnit } from '@quorate/qemu/unit-launcher';
 import type { AgentService } from '../main/replica-agent';
+import { RESTART_NOTE_VARIABLE } from './freeze-monitor';
 import { type ConfigOptions, chooseConfigFile } from './options';
 
 type ChildOptions = {
@@ -21,7 +23,7 @@ type ChildOptions = {
   readonly stop: AbortSignal;
 };
 
-/** `RestartSec` and `TimeoutStopSec` of the unit. */
+/** `RestartSec` of the daemon's unit, and `TimeoutStopSec` of the agent's. */
 const RESTART_DELAY_MS = 2_000;
 const STOP_TIMEOUT_MS = 60_000;
 
@@ -52,7 +54,7 @@ export const canUseAgentUnit = async (options: ConfigOptions): Promise<boolean> 
 export const createAgentChild = ({ options, dataDir, logger, stop }: ChildOptions): AgentService => {
   let running: { readonly controller: AbortController; readonly done: Promise<void> } | null = null;
   const run = async (signal: AbortSignal): Promise<void> => {
-    if ((await findAgentProcess(getAgentDir(dataDir))) === null) await runChild(options, signal);
+    if ((await findAgentProcess(getAgentDir(dataDir))) === null) await runChild(options, dataDir, signal);
   };
   return {
     start: async () => {
@@ -71,9 +73,14 @@ export const createAgentChild = ({ options, dataDir, logger, stop }: ChildOption
   };
 };
 
-const runChild = async ({ config, set = [] }: ConfigOptions, signal: AbortSignal): Promise<void> => {
-  // These variables belong to the daemon's unit.
-  const env: Environment = { ...readEnvironment(), NOTIFY_SOCKET: undefined, RUNTIME_DIRECTORY: undefined };
+const runChild = async ({ config, set = [] }: ConfigOptions, dataDir: string, signal: AbortSignal): Promise<void> => {
+  const env: Environment = {
+    ...readEnvironment(),
+    [RESTART_NOTE_VARIABLE]: join(getRestartNotesDir(dataDir), 'quorate-agent'),
+    // These variables belong to the daemon's unit.
+    NOTIFY_SOCKET: undefined,
+    RUNTIME_DIRECTORY: undefined,
+  };
   const flags = [...(config === undefined ? [] : ['--config', config]), ...set.flatMap((value) => ['--set', value])];
   const execArgv = process.execArgv.filter((argument) => !argument.startsWith('--inspect'));
   const { file, args } = await withParentDeathSignal(

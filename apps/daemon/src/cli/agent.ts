@@ -18,6 +18,7 @@ import { runHostAgent } from '../main/run-host-agent';
 import { guessDashboardUrl } from '../modules/cluster/supervisor/urls';
 import { readLog } from '../modules/monitoring/diagnostics/read-log';
 import type { JoinOptions } from './agent-join';
+import { startFreezeMonitor } from './freeze-monitor';
 import { withInterruptSignal } from './interrupt';
 import { type ConfigOptions, loadConfigForWriting, loadConfigFromOptions } from './options';
 
@@ -33,8 +34,13 @@ export const runAgent = async (options: AgentOptions): Promise<void> => {
     const { joinWithInvitation } = await import('./agent-join');
     if (await joinWithInvitation(config, options.invite, options)) return;
   }
+  await startFreezeMonitor(readEnvironment());
   await runInForeground(options, config);
 };
+
+/** Runs the agent in a process that was a replica until now, and that already has a freeze monitor. */
+export const continueAsAgent = async (options: ConfigOptions): Promise<void> =>
+  runInForeground(options, (await loadConfigForWriting(options)).config);
 
 /** Implements `quorated node evacuate`. */
 export const evacuateHost = async (options: ConfigOptions): Promise<void> => {

@@ -6,6 +6,7 @@ import { notifyUnit } from '@quorate/host/systemd';
 import { readEnvironment } from '@quorate/kit/environment';
 import { createLogger } from '@quorate/kit/logger';
 import { Command } from 'commander';
+import { startFreezeMonitor } from './freeze-monitor';
 import { withInterruptSignal } from './interrupt';
 import { runCommand } from './print-error';
 
@@ -30,6 +31,7 @@ const run = async ({ stateDir, runDir }: Options): Promise<void> => {
   const { runHostService } = await import('@quorate/host/service/service');
   const env = readEnvironment();
   const logger = createLogger({ level: 'info', forJournal: Boolean(env.JOURNAL_STREAM) && !process.stdout.isTTY });
+  await startFreezeMonitor(env);
   const onListening = (): void => void notifyUnit(env.NOTIFY_SOCKET, { ready: true, status: 'running' });
   await withInterruptSignal((signal) =>
     runHostService({

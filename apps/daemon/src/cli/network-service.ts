@@ -6,6 +6,7 @@ import { notifyUnit } from '@quorate/host/systemd';
 import { readEnvironment } from '@quorate/kit/environment';
 import { createLogger } from '@quorate/kit/logger';
 import { Command } from 'commander';
+import { startFreezeMonitor } from './freeze-monitor';
 import { withInterruptSignal } from './interrupt';
 import { runCommand } from './print-error';
 
@@ -33,6 +34,7 @@ const run = async ({ stateDir, runDir, teardown = false }: Options): Promise<voi
   const logger = createLogger({ level: 'info', forJournal: Boolean(env.JOURNAL_STREAM) && !process.stdout.isTTY });
   const host = { runDir: resolve(runDir), searchPath: `${env.PATH ?? '/usr/bin'}:/usr/sbin:/sbin`, logger };
   if (teardown) return removeNetworks({ ...host, stateDir: resolve(stateDir) });
+  await startFreezeMonitor(env);
   const onListening = (): void => void notifyUnit(env.NOTIFY_SOCKET, { ready: true, status: 'running' });
   await withInterruptSignal((signal) =>
     runNetworkService({ ...host, stateDir: resolve(stateDir), signal, onListening }),

@@ -28,6 +28,7 @@ import type { RunOptions, SetupNotice } from '../main/run-options';
 import { runReplica } from '../main/run-replica';
 import type { Stage } from '../modules/cluster/supervisor/run-log';
 import { agentUnit, canUseAgentUnit, createAgentChild } from './agent-service';
+import { startFreezeMonitor } from './freeze-monitor';
 import { writeLastError } from './last-error';
 import { type ConfigOptions, loadConfigFromOptions } from './options';
 import { describeError } from './print-error';
@@ -44,6 +45,7 @@ export const serve = async (options: ConfigOptions): Promise<void> => {
   // The log buffer is shared across restarts, because users need to see why the previous run ended.
   const logTail = createLogTail();
   listenForSignals(stop);
+  await startFreezeMonitor(env);
   const banner = createConsoleBanner(env.RUNTIME_DIRECTORY);
   const decideRestart = createRetryHandler();
   const processOptions = await describeProcess(env);
@@ -138,7 +140,7 @@ const continueAsNode = async (
   { file, hasAgentUnit }: Pick<LoadedConfig, 'file'> & { readonly hasAgentUnit: boolean },
 ): Promise<void> => {
   if (file !== null) await removeFile(getInvitationFile(file)).catch(() => undefined);
-  if (!hasAgentUnit) return (await import('./agent')).runAgent(options);
+  if (!hasAgentUnit) return (await import('./agent')).continueAsAgent(options);
   // systemd would restart a unit that exits before it is ready.
   await notifyUnit(readEnvironment().NOTIFY_SOCKET, { ready: true, status: `starting ${AGENT_UNIT}` });
   await switchToAgentUnit();

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { requestJson } from '@quorate/kit/http-json';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { keepEtcdFrozen } from './testing/keep-frozen';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 let replica: LocalReplica;
@@ -30,6 +31,7 @@ describe('health endpoints', () => {
   });
 
   it('promptly report the replica as live but not ready while etcd hangs', { tags: ['extended'] }, async () => {
+    keepEtcdFrozen();
     await signalEtcd('SIGSTOP');
     try {
       const ready = await get('/readyz');

@@ -111,6 +111,7 @@ const runOnce = async (options: HostAgentOptions, config: Config, { replica, nod
           ? createReplicaMembership(paths, () => file?.member?.generation ?? 0)
           : createNodeMembership(context, node),
       hostServiceDir: await locateHostService(config.host),
+      reportsRestarts: node !== null,
       onHeartbeat: async (status) => {
         await writeStatus(status);
         if (node !== null) await options.onNodeHeartbeat?.(status);

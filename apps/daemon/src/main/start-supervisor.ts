@@ -3,8 +3,10 @@
 import type { EtcdFlags } from '@quorate/etcd/api';
 import { startEtcdProcess } from '@quorate/etcd/process';
 import { waitReady } from '@quorate/etcd/ready';
+import { noteRestart } from '@quorate/host/restart-notes';
 import { systemClock } from '@quorate/kit/clock';
 import { type EtcdSupervisor, startEtcdSupervisor } from '../modules/cluster/supervisor/etcd-supervisor';
+import { killEtcdIfFrozen } from '../modules/cluster/supervisor/frozen-etcd';
 import type { PreparedMember } from '../modules/cluster/supervisor/prepare-member';
 import type { Host } from './host';
 import { getStartupQuotaBytes, requireCompatibleEtcd } from './installed-etcd';
@@ -41,12 +43,18 @@ export const startSupervisor = (
       ...(await requireCompatibleEtcd({ ...options, readVersion: host.readVersion })),
       quotaBackendBytes: await getStartupQuotaBytes(options),
     };
-    return startEtcdProcess({
+    const started = await startEtcdProcess({
       flags: { ...prepared.flags, ...startFlags },
       path: options.searchPath,
       logger: logger.child({ from: 'etcd' }),
       signal: new AbortController().signal,
     });
+    void killEtcdIfFrozen(started, systemClock).then(async (wasFrozen) => {
+      if (!wasFrozen) return;
+      logger.error({ etcdPid: started.pid }, 'killed etcd, because it was frozen');
+      await noteRestart(options.paths.dataDir, 'etcd');
+    });
+    return started;
   };
   const supervisor = startEtcdSupervisor({
     clock: systemClock,

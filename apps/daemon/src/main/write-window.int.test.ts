@@ -10,6 +10,7 @@ import { ProblemSchema } from '@quorate/core/errors/problem';
 import { freeze, thaw } from '@quorate/etcd/testing/freeze';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { METRICS_PATH } from '../api/rest/metrics-exposition';
+import { keepEtcdFrozen } from './testing/keep-frozen';
 import { createLocalReplica, type LocalReplica } from './testing/local-replica';
 
 const URL = 'http://127.0.49.31:8080';
@@ -52,6 +53,7 @@ it('rejects writes beyond the window with TOO_MANY_UPDATES, still admits adminis
     0,
   ]);
 
+  keepEtcdFrozen();
   await freeze(etcdPid);
   const completedCodes: string[] = [];
   const pendingResponses = Array.from({ length: CALLERS }, async () => {

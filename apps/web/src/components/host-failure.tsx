@@ -79,7 +79,7 @@ export const HostFailurePanel = ({ name }: { readonly name: string }) => {
   const host = report?.hosts[0];
   return (
     <Panel
-      title={host?.isDown ? 'While this host is down' : 'If this host fails'}
+      title={host?.isDown ? 'While this host does not respond' : 'If this host fails'}
       note={project && `VMs of project ${project}`}
       flush
     >

@@ -88,6 +88,7 @@ export const EVENT_SENTENCES: Readonly<Record<EventType, { readonly before?: str
   'host.replaced': { before: 'Host', after: 'was replaced' },
   'host.fenced': { before: 'Host', after: 'was powered off automatically' },
   'host.fence-ended': { before: 'Host', after: 'was powered on again' },
+  'host.service-restarted': { before: 'Host', after: 'restarted a frozen process' },
   'host.fence-failed': { before: 'Host', after: 'cannot be power-cycled' },
   'storage.enabled': { before: 'Replicated storage was enabled for pool', after: '' },
   'storage.attached': { before: 'Replicated storage was attached as pool', after: '' },

@@ -119,6 +119,7 @@ export const EVENT_TYPES = [
   'host.fenced',
   'host.fence-ended',
   'host.fence-failed',
+  'host.service-restarted',
   'storage.enabled',
   'storage.attached',
   'storage.disk-added',

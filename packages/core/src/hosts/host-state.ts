@@ -8,6 +8,7 @@ export const HOST_STATE_LABELS = {
   'agent-down': 'VM agent down',
   'control-plane-down': 'Control plane down',
   'down-for-maintenance': 'Down for maintenance',
+  'not-responding': 'Not responding',
   down: 'Down',
   cordoned: 'No new VMs',
   maintenance: 'Maintenance',
@@ -19,6 +20,8 @@ export type HostState = keyof typeof HOST_STATE_LABELS;
 type HostRoles = {
   readonly member: Member | null;
   readonly node: Pick<NodeInfo, 'isAlive' | 'isCordoned' | 'state'> | null;
+  /** True if the other nodes reach the host, whose guests may therefore still run. */
+  readonly respondsToPings?: boolean;
 };
 
 /** Returns true if the host's replica or node is not responding. */
@@ -39,7 +42,8 @@ export const getHostState = (host: HostRoles): HostState => {
   if (hasSilentRole(host)) {
     if (member !== null && toQuorumMember(member).up) return 'agent-down';
     if (node?.isAlive) return 'control-plane-down';
-    return hasMaintenance(host) ? 'down-for-maintenance' : 'down';
+    if (hasMaintenance(host)) return 'down-for-maintenance';
+    return host.respondsToPings ? 'not-responding' : 'down';
   }
   if (node?.state === 'cordoned') return 'cordoned';
   if (hasMaintenance(host)) return 'maintenance';

@@ -50,11 +50,13 @@ export const findNetworkFaults = (nodes: readonly ProbingNode[]): NetworkFault[]
   return [...faults].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, fault]) => fault);
 };
 
-/** Returns true if a host is certainly on, because all trusted nodes that ping its management address get replies. */
+/** Returns true if a host is certainly on, because all trusted nodes that ping it on one network get replies. */
 export const respondsToPings = (host: string, nodes: readonly ProbingNode[]): boolean => {
   const witnesses = nodes.filter((node) => node.isAlive && isTrustedNode(node));
-  const results = witnesses.flatMap((node) => listPingResults(node, 'management').get(host) ?? []);
-  return results.length > 0 && !results.includes('down');
+  return LINK_NETWORKS.some((network) => {
+    const results = witnesses.flatMap((node) => listPingResults(node, network).get(host) ?? []);
+    return results.length > 0 && !results.includes('down');
+  });
 };
 
 /** Returns the links between members that the nodes' pings show as unusable. etcd can take minutes to notice that. */

@@ -6,6 +6,7 @@ import * as z from 'zod';
 import { MemberNameSchema } from '../cluster/member';
 import { agentRequest, nodeCall } from './link';
 import { LinkFaultSchema, NodeFactsSchema } from './node';
+import { HostServiceNameSchema } from './service-restarts';
 
 /** The path of the join request. The replica listener serves this path and the following ones. */
 export const NODE_JOIN_PATH = '/v1/node/join';
@@ -81,6 +82,8 @@ export const nodeRequests = {
     z.object({ facts: NodeFactsSchema }),
     z.object({ everyMs: z.number().min(1_000).max(60_000) }),
   ),
+  /** Reports that a frozen process of the node was restarted. A replica of version 0.6.0 rejects the request. */
+  reportRestart: agentRequest('node.report-restart', z.object({ service: HostServiceNameSchema }), z.object({})),
   /** `isProbed` is true if the other nodes ping this one. */
   probeTargets: agentRequest(
     'node.probe-targets',

@@ -217,7 +217,7 @@ describe('toSafetyVerdict', () => {
     const members = [...THREE_VOTERS, voter('d'), voter('e', { phase: 'unreachable' })];
     expect(toSafetyVerdict(toStatus(members), assess([vm('web')], {}, members))).toEqual({
       level: 'warning',
-      headline: '1 host is down',
+      headline: '1 host does not respond',
       details: [],
     });
   });

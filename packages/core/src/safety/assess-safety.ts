@@ -124,9 +124,9 @@ const listHosts = ({ status, nodes, storageCriticalHosts }: SafetyFacts): Host[]
   }
   for (const { name, isAlive } of nodes) {
     const replica = hosts.get(name);
-    const isDown = !isAlive || replica?.isDown === true;
     const storage = storageCriticalHosts && { stopsStorage: storageCriticalHosts.includes(name) };
-    hosts.set(name, { name, isDown, isNode: true, quorum: replica?.quorum ?? 'not-a-voter', ...storage });
+    // The guests of a live node keep running without the host's replica.
+    hosts.set(name, { name, isDown: !isAlive, isNode: true, quorum: replica?.quorum ?? 'not-a-voter', ...storage });
   }
   return [...hosts.values()];
 };

@@ -88,7 +88,8 @@ export const toSafetyVerdict = (
       details,
     };
   const downHosts = report?.hosts.filter(({ isDown }) => isDown).length ?? 0;
-  if (downHosts > 0) return { level: 'warning', headline: count(downHosts, 'host is down', 'hosts are down'), details };
+  if (downHosts > 0)
+    return { level: 'warning', headline: count(downHosts, 'host does not respond', 'hosts do not respond'), details };
   if (report?.outages.some(({ reason }) => !HARMLESS_OUTAGES.includes(reason)))
     return {
       level: 'warning',

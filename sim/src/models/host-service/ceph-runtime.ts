@@ -53,7 +53,7 @@ export const createCephRuntime = (host: Host, { services }: Systemd, apt: Apt): 
     }),
     enable: async ({ name, command }) => {
       const program = findProgram(`/usr/bin/${command[0]}`) ?? (() => 127);
-      const service = services.get(name) ?? new Service(host, command, program);
+      const service = services.get(name) ?? new Service(host, { argv: command }, program);
       services.set(name, service);
       // The real runtime syncs the file system after it has enabled the unit.
       host.disk.flush();

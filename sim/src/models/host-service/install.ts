@@ -14,6 +14,7 @@ import { createSystem } from '@quorate/host/service/system';
 import { startUpdates } from '@quorate/host/service/updates';
 import { untilAborted } from '@quorate/kit/abort';
 import { exec } from '@quorate/kit/exec';
+import unit from '../../../../deploy/quorate-host.service';
 import { listenForStop } from '../../cluster/daemon';
 import type { Server } from '../../cluster/server';
 import { Service } from '../../cluster/service';
@@ -58,7 +59,7 @@ export const installHostService = (server: Server): void => {
   const apt = new Apt(server);
   const systemd = new Systemd(server, (self) => apt.runScript(self));
   const runtime = createCephRuntime(server, systemd, apt);
-  const service = new Service(server, ['/usr/bin/quorate-host'], (self) => serve(self, runtime));
+  const service = new Service(server, { argv: ['/usr/bin/quorate-host'], unit }, (self) => serve(self, runtime));
   systemd.services.set('quorate-host', service);
   service.start();
   server.configure({ host: { service_dir: HOST_SERVICE_DIRS.run } });

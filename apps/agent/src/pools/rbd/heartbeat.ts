@@ -7,12 +7,13 @@ import { join } from 'node:path';
 import { type Arbiter, CONFIRM_EVERY_MS, CONFIRMATION_MS } from '@quorate/core/vms/arbiter';
 import { PYTHON, RADOS_SCRIPT } from '@quorate/host/rados/script';
 import { readFileIfExists } from '@quorate/kit/atomic-file';
-import { isProcessAlive, processStartTime } from '@quorate/kit/process-info';
+import { processStartTime } from '@quorate/kit/process-info';
 import type { Launcher } from '@quorate/qemu/launcher';
-import { isAlive, type QemuProcess } from '@quorate/qemu/process';
+import type { QemuProcess } from '@quorate/qemu/process';
 import * as z from 'zod';
 import { NO_DEADLINE_MS } from '../../claim-files';
 import type { AgentContext } from '../../context';
+import { isHelperRunning } from '../../frozen-helpers';
 import { getHeartbeatDir, getHeartbeatName, getHeartbeatPath } from '../../heartbeat-files';
 import type { Heartbeats } from '../driver';
 import type { CephTools } from './ceph-tools';
@@ -150,12 +151,13 @@ export const createHeartbeats = (
     if (!readFileSync(join(dir, name), 'utf8').includes(boot)) rmSync(join(dir, name));
   const started = new Map<string, { readonly atMs: number; readonly process: QemuProcess | null }>();
   const checks = new Map<string, Promise<void>>();
+  const isRunning = (program: QemuProcess) => isHelperRunning(program, { agentDir, service: 'ceph-heartbeat' });
 
   const startUnlessAlive = async ({ pool, owner }: Arbiter, name: string): Promise<void> => {
     const { atMs = Number.NEGATIVE_INFINITY, process = null } = started.get(name) ?? {};
-    if (clock.monotonic() - atMs < RESTART_AFTER_MS || (process !== null && (await isAlive(process)))) return;
+    if (clock.monotonic() - atMs < RESTART_AFTER_MS || (process !== null && (await isRunning(process)))) return;
     const [, filePid, fileStartTime] = (await readFileIfExists(getHeartbeatPath(agentDir, name)))?.split(' ') ?? [];
-    if (fileStartTime !== undefined && (await isProcessAlive(Number(filePid), fileStartTime))) return;
+    if (fileStartTime !== undefined && (await isRunning({ pid: Number(filePid), startTime: fileStartTime }))) return;
     started.set(name, { atMs: clock.monotonic(), process: null });
     const args = [getConfigPath(agentDir, pool), `${pool.path}`, getObjectName(owner), name, join(agentDir, 'claims')];
     const logPath = join(dir, `${name}.log`);

@@ -2,18 +2,20 @@
 import type { ContextOf } from '../../platform/context';
 import type { CertificatesModule } from '../certificates/module';
 import type { ClusterModule } from '../cluster/module';
+import { type RestartEventsContext, startRestartEvents } from './restart-events';
 import { startNodesService } from './service';
 
 type NodesDeps = { readonly certificates: CertificatesModule; readonly cluster: ClusterModule };
 
 export const startNodesModule = (
-  context: ContextOf<typeof startNodesService>,
+  context: ContextOf<typeof startNodesService> & RestartEventsContext,
   { certificates, cluster }: NodesDeps,
 ) => {
   const nodes = startNodesService(context, {
     verifyToken: cluster.join.verifyNodeToken,
     trusted: certificates.ca.trusted,
   });
+  startRestartEvents(context, nodes.links);
   return {
     ...nodes,
     /** Returns the nodes of the last read, and reads them only if there was none. */

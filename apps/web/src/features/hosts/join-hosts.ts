@@ -7,24 +7,36 @@ import {
   hasMaintenance,
   hasSilentRole,
 } from '@quorate/core/hosts/host-state';
+import { respondsToPings } from '@quorate/core/nodes/network-faults';
 import { compareNatural } from '@quorate/core/text/natural-order';
 import { memberLabel } from '../../components/member-label';
 import type { Tone } from '../../ui/tone';
 
 /** A server of the cluster. It runs a replica, a node or both, which then have the same name. */
-export type Host = { readonly name: string; readonly member: Member | null; readonly node: Node | null };
+export type Host = {
+  readonly name: string;
+  readonly member: Member | null;
+  readonly node: Node | null;
+  /** True if the node is silent, but the other nodes reach its host. */
+  readonly respondsToPings?: boolean;
+};
 
 /** Joins replicas and nodes by name, in natural order. A replica that has no name yet is listed last, under its ID. */
 export const joinHosts = (members: readonly Member[], nodes: readonly Node[]): Host[] => {
   const membersByName = new Map(members.map((member) => [memberLabel(member), member]));
   const nodesByName = new Map(nodes.map((node) => [node.metadata.name, node]));
   const isUnnamed = (name: string): number => Number(membersByName.get(name)?.name === '');
+  const probing = nodes.map(({ metadata, status }) => ({ ...status, name: metadata.name }));
   return [...new Set([...membersByName.keys(), ...nodesByName.keys()])]
     .sort((a, b) => isUnnamed(a) - isUnnamed(b) || compareNatural(a, b))
-    .map((name) => ({ name, member: membersByName.get(name) ?? null, node: nodesByName.get(name) ?? null }));
+    .map((name) => {
+      const node = nodesByName.get(name) ?? null;
+      const isPinged = node?.status.isAlive === false && respondsToPings(name, probing);
+      return { name, member: membersByName.get(name) ?? null, node, respondsToPings: isPinged };
+    });
 };
 
-const toRoles = ({ member, node }: Host) => ({ member, node: node?.status ?? null });
+const toRoles = (host: Host) => ({ ...host, node: host.node?.status ?? null });
 
 export const isHostDown = (host: Host): boolean => hasSilentRole(toRoles(host));
 export const isInMaintenance = (host: Host): boolean => hasMaintenance(toRoles(host));

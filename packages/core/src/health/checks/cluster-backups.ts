@@ -137,7 +137,7 @@ export const clusterBackupChecks = {
     },
     describe: ({ name, isAlone }) => ({
       severity: 'info',
-      title: `The latest cluster backups are stored only on the data disk of ${name}.`,
+      title: `The latest cluster backups are stored only on the system disk of ${name}.`,
       impact: 'If that disk fails, both the data and its backups will be lost.',
       evidence: `no recent verified copy exists on another host, on another disk or in an object store`,
       remedy: isAlone

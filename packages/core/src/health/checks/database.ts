@@ -99,7 +99,7 @@ export const databaseChecks = {
       const forecast = fullInMs === null ? '' : `; full in ${formatHours(fullInMs)} at the current growth rate`;
       return {
         severity: (verdict === 'full' || disk.isReadOnly) && use === 'data' ? 'critical' : 'warning',
-        title: `The ${use === 'data' ? 'data' : 'backup'} disk on ${name} is ${verdict.replace('nearly-', 'nearly ')}.`,
+        title: `The ${use === 'data' ? 'system' : 'backup'} disk on ${name} is ${verdict.replace('nearly-', 'nearly ')}.`,
         impact:
           use === 'data'
             ? 'etcd stops when it cannot write to disk, which reduces failure tolerance by one.'

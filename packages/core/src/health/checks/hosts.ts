@@ -63,7 +63,7 @@ export const hostChecks = {
       title: `Host ${host.name} is not ready.`,
       impact: describeImpact(host, 'may still be running, but cannot be managed'),
       evidence: describeEvidence(host),
-      remedy: advice`Run "journalctl -u quorate-agent" on ${host.name}, and check that the host can reach port 8443 on the control plane hosts. If the host no longer runs VMs, run ${step('remove-host', host.name)}.`,
+      remedy: advice`On ${host.name}, restart the agent with "systemctl restart quorate-agent", which stops no VM. If that does not help, run "journalctl -u quorate-agent", and check that the host can reach port 8443 on the control plane hosts. If the host no longer runs VMs, run ${step('remove-host', host.name)}.`,
       subject: host.name,
     }),
   }),

@@ -2,6 +2,7 @@
 
 import { isUp, type Member } from '@quorate/core/cluster/member';
 import { AppError } from '@quorate/core/errors/app-error';
+import { respondsToPings } from '@quorate/core/nodes/network-faults';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { advice, step } from '@quorate/core/steps/advice';
 import { compareNatural } from '@quorate/core/text/natural-order';
@@ -12,6 +13,8 @@ export type ClusterHost = {
   readonly node: NodeInfo | null;
   /** True if the host's replica responds, or if the node of a host without a replica sends heartbeats. */
   readonly isOnline: boolean;
+  /** True if the node is silent, but the other nodes reach its host. */
+  readonly respondsToPings?: boolean;
 };
 
 /** Lists the hosts by name. Throws the errors of an etcd read. */
@@ -24,7 +27,14 @@ export const joinHosts = (allMembers: readonly Member[], allNodes: readonly Node
   return [...new Set([...members.keys(), ...nodes.keys()])].sort(compareNatural).map((name) => {
     const member = members.get(name) ?? null;
     const node = nodes.get(name) ?? null;
-    return { name, member, node, isOnline: member === null ? node?.isAlive === true : isUp(member) };
+    const isOnline = member === null ? node?.isAlive === true : isUp(member);
+    return {
+      name,
+      member,
+      node,
+      isOnline,
+      respondsToPings: node?.isAlive === false && respondsToPings(name, allNodes),
+    };
   });
 };
 
