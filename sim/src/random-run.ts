@@ -49,6 +49,7 @@ const SLOW: Pace = {
 const LASTING: Pace = { name: 'lasting', gaps: [[1, 30 * SECOND]], durations: [[1, 2 * MINUTE]] };
 /** This has no common divisor with the number of workloads, so each of them still runs. */
 const SINGLE_FAULTS_EVERY = 5;
+const ETCD_PEER_PORT = 2_380;
 const CLOCK_JUMPS_MS = [-2 * MINUTE, 5 * SECOND, 60 * MINUTE];
 
 const RANDOM_FAULTS: readonly RandomFault[] = [
@@ -60,6 +61,18 @@ const RANDOM_FAULTS: readonly RandomFault[] = [
   ({ agent }) => agent.process && faults.freezeProcess(agent.process),
   ({ etcdProcess }) => etcdProcess && faults.killProcess(etcdProcess),
   ({ etcdProcess }) => etcdProcess && faults.freezeProcess(etcdProcess),
+  ({ daemon, agent, etcdProcess }, { random }) => {
+    const process = random.pick([daemon.process, agent.process, etcdProcess]);
+    return process && faults.stopProcess(process);
+  },
+  (server, { cluster, random }) =>
+    faults.flapLink(server, random.pick([null, ...cluster.hosts.filter((host) => host !== server)]) ?? null, {
+      network: random.pick([undefined, 'management', 'storage'] as const),
+      downMs: random.between(SECOND, 8 * SECOND),
+      upMs: random.between(2 * SECOND, 15 * SECOND),
+    }),
+  (server) => faults.silenceConnections(server),
+  (server) => faults.blockPort(server, ETCD_PEER_PORT),
   (server, { random }) => faults.isolate(server, random.pick(['both', 'outgoing', 'incoming'] as const)),
   (server, { random }) => faults.isolate(server, 'both', { network: random.pick(['management', 'storage'] as const) }),
   (server, { cluster, random }) => {
@@ -204,10 +217,13 @@ const run = async ({
 /** Injects faults one by one, each after the recovery from the last, so that each must leave exactly one incident. */
 const runSingleFaults = async (random: Random, faultMinutes: number): Promise<void> => {
   const { cluster, strike } = await startSingleFaults({ hasOtherProblem: random.next() < 0.5 });
-  for (const endMs = world.nowMs + faultMinutes * MINUTE; world.nowMs < endMs; ) {
+  for (const endMs = world.nowMs + faultMinutes * MINUTE; world.nowMs < endMs;) {
     await sleep(random.between(0, 10 * SECOND));
     const name = random.pick(Object.keys(SINGLE_FAULTS)) as SingleFaultName;
-    await strike(name, { host: random.pick(cluster.hosts) ?? cluster.host(0), forMs: random.between(45 * SECOND, 150 * SECOND) });
+    await strike(name, {
+      host: random.pick(cluster.hosts) ?? cluster.host(0),
+      forMs: random.between(45 * SECOND, 150 * SECOND),
+    });
   }
 };
 

@@ -129,8 +129,16 @@ export const expectOneIncident = async (
   };
   const story = `a fault of ${Math.round((endMs - startMs) / SECOND)} s left:${(await Promise.all(added.map(describe))).join('')}`;
   note(story);
-  assert.deepEqual(all.filter((incident) => !isNew(incident)), earlier, story);
-  for (const [id, text] of shown) assert.ok(all.some((it) => it.id === id), `"${text}" has disappeared, and ${story}`);
+  assert.deepEqual(
+    all.filter((incident) => !isNew(incident)),
+    earlier,
+    story,
+  );
+  for (const [id, text] of shown)
+    assert.ok(
+      all.some((it) => it.id === id),
+      `"${text}" has disappeared, and ${story}`,
+    );
   const [incident, second] = added;
   assert.ok(second === undefined && (incident !== undefined || title === null), story);
   if (incident === undefined) return undefined;

@@ -21,6 +21,8 @@ for (const names of CASES)
 scenario('a single host that was off leaves one incident, with its start, its end and its effect', async () => {
   const cluster = await startCluster({ replicas: 1 });
   const fault = { inject: () => cutPower(cluster.host(0)), forMs: 10 * MINUTE };
-  const incident = await expectOneIncident(cluster, fault, { title: /^The control plane was down, because host-0 was off/ });
+  const incident = await expectOneIncident(cluster, fault, {
+    title: /^The control plane was down, because host-0 was off/,
+  });
   assert.match(incident?.effect ?? '', /^For 10 min, the API accepted no changes/);
 });

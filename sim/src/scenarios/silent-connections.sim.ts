@@ -23,7 +23,7 @@ scenario('a worker and a caller continue within ten seconds after their connecti
       const silentSinceMs = world.nowMs;
       const { job } = await admin.jobs.enqueue.mutate({ kind: 'sim.silent' });
       await api.kv.put.mutate({ key: job.id, value: '' });
-      await until('the job succeeds', async () => (await admin.jobs.show.query({ id: job.id })).state === 'succeeded');
+      await until('the job succeeds', async () => (await admin.jobs.show.query({ id: job.id })).phase === 'succeeded');
       assert.ok(world.nowMs - silentSinceMs <= 10 * SECOND, `it took ${Math.round(world.nowMs - silentSinceMs)} ms`);
     }
     assert.deepEqual(attempts, [1, 1, 1, 1]);

@@ -52,6 +52,15 @@ export const SINGLE_FAULTS = {
     title: 'The network link between .*HOST.* is down',
     lateMs: BYPASSED,
   },
+  'a flapping storage link': {
+    inject: ({ host }) => faults.flapLink(host, null, { ...storage, downMs: 5 * SECOND, upMs: 10 * SECOND }),
+    title: 'The storage link of HOST',
+    lateMs: BYPASSED,
+  },
+  'a stopped agent': {
+    inject: ({ host }) => faults.stopProcess(host.agent.process ?? assert.fail('the agent runs')),
+    title: null,
+  },
   'a hung system disk': {
     inject: ({ host }) => faults.hangDisk(host),
     title: 'The system disk of HOST does not respond',

@@ -161,7 +161,9 @@ describe('chooseTargets', () => {
   });
 
   it('advises starting the daemon if this host has no admin socket', async () => {
-    await expect(chooseTargets({}, ['/nonexistent/admin.sock'])).rejects.toMatchObject({
+    await expect(
+      chooseTargets({ socket: undefined, endpoints: undefined }, ['/nonexistent/admin.sock']),
+    ).rejects.toMatchObject({
       hint: expect.stringContaining('systemctl status quorated'),
     });
   });

@@ -16,8 +16,10 @@ const MAX_SUMMARIZED = 3;
 const formatNextStep = ({ text, action, target }: NextStep): string =>
   action === 'show-help' || text.includes('"quorate ') ? text : `${text} Command: ${formatCommand(action, target)}`;
 
-const formatState = ({ severity, isRecovered }: Pick<Incident, 'severity' | 'isRecovered'>, terminal: DisplayOptions) =>
-  isRecovered ? 'recovered' : colorize(terminal, SEVERITY_STYLES[severity], severity);
+const formatState = (
+  { severity, isRecovered }: Pick<Incident, 'severity' | 'isRecovered'>,
+  terminal: DisplayOptions,
+) => (isRecovered ? 'recovered' : colorize(terminal, SEVERITY_STYLES[severity], severity));
 
 const formatOpenIncident = (incident: Incident, { healthChecks }: ClusterStatus, terminal: DisplayOptions): string => {
   const { id, title, effect, response, nextStep, since } = incident;

@@ -9,6 +9,7 @@ import type { Duties } from '@quorate/core/cluster/duties';
 import type { Config } from '@quorate/core/config/schema';
 import type { QuorateEvent, RecordEvent } from '@quorate/core/events/event';
 import type { RestartReason } from '@quorate/core/exit-reasons/exit-reasons';
+import type { Downtime } from '@quorate/core/incidents/downtime';
 import type { KnownMember } from '@quorate/core/join/known-member';
 import type { ReplicaStatus } from '@quorate/core/join/wire';
 import type { EtcdClient, EtcdStatus, Op } from '@quorate/etcd/api';
@@ -109,6 +110,8 @@ export type ServiceContext = {
     readonly isResponding: (memberId: string) => boolean;
     /** The local etcd member's status. It can be seconds old while etcd is slow, and is null while etcd is down. */
     readonly etcdStatus: () => EtcdStatus | null;
+    /** Returns the latest time in which no voter had a leader, null if there is none, or undefined until that is known. */
+    readonly findDowntime: () => Downtime | null | undefined;
     /** Recomputes the cluster status immediately and publishes it to `feed`. */
     readonly rebuildStatus: () => void;
     /**

@@ -9,7 +9,12 @@ export type Topic = (typeof TOPICS)[number];
 
 const TONES: readonly Tone[] = ['critical', 'warning', 'info', 'ok', 'neutral'];
 
-export type RankedMessage = { readonly id: string; readonly topic: Topic; readonly tone: Tone; readonly order?: number };
+export type RankedMessage = {
+  readonly id: string;
+  readonly topic: Topic;
+  readonly tone: Tone;
+  readonly order?: number;
+};
 
 const getUrgency = ({ topic, tone }: RankedMessage): number => {
   if (topic === 'outage') return 0;

@@ -8,7 +8,14 @@ import { addDowntime, type Downtime, describeDowntimes } from './downtime';
 import { getLastContactMs } from './findings';
 import { describePart, QUORUM_KEY, toPart } from './parts';
 import type { PlanView } from './plan';
-import { describeRestarts, type IncidentRecord, isAboutInfrastructure, isRecovered, isWithin, RELAPSE_MS } from './record';
+import {
+  describeRestarts,
+  type IncidentRecord,
+  isAboutInfrastructure,
+  isRecovered,
+  isWithin,
+  RELAPSE_MS,
+} from './record';
 
 const MAX = { vms: 500, parts: 600, checks: 20, actions: 4, firstEntries: 10, lastEntries: 30 };
 /** A frozen process can be restarted before a check shows the problem. */
@@ -44,7 +51,10 @@ export const buildRecord = (view: PlanView, diagnosis: Diagnosis): IncidentRecor
     ...describeRestarts(restarts),
     ...(current.effect === before?.current.effect ? [] : [current.effect]),
   ];
-  const timeline = [...(before?.timeline ?? []), ...(changes.length > 0 ? [{ atMs: nowMs, text: changes.join(' ') }] : [])];
+  const timeline = [
+    ...(before?.timeline ?? []),
+    ...(changes.length > 0 ? [{ atMs: nowMs, text: changes.join(' ') }] : []),
+  ];
   timeline.splice(MAX.firstEntries, Math.max(0, timeline.length - MAX.firstEntries - MAX.lastEntries));
 
   return {
@@ -139,7 +149,9 @@ const isRepeated = ({ incidents, nowMs }: PlanView, cause: Cause): boolean =>
 
 const listNewRestarts = (view: PlanView, { incidents: [before], isAffected }: Diagnosis, sinceMs: number) =>
   view.restarts
-    .filter(({ vm, from, atMs }) => atMs >= sinceMs && (isAffected(toPart('node', from)) || isAffected(toPart('vm', vm))))
+    .filter(
+      ({ vm, from, atMs }) => atMs >= sinceMs && (isAffected(toPart('node', from)) || isAffected(toPart('vm', vm))),
+    )
     .filter(({ vm }) => !before?.restarts.some((restart) => restart.vm === vm))
     .map(({ vm, node, atMs }) => ({ vm, node, afterMs: Math.round(atMs - sinceMs) }))
     .slice(0, MAX.vms - (before?.restarts.length ?? 0));
@@ -152,7 +164,9 @@ const listActions = (
   const storage = toPart('storage-members');
   const isAboutStorage = isAffected(storage) || findings.some(({ needs }) => needs.includes(storage));
   const texts = view.actions
-    .filter(({ host, atMs }) => atMs >= sinceMs - EARLY_ACTION_MS && (host === null ? isAboutStorage : hosts.includes(host)))
+    .filter(
+      ({ host, atMs }) => atMs >= sinceMs - EARLY_ACTION_MS && (host === null ? isAboutStorage : hosts.includes(host)),
+    )
     .map(({ text }) => text);
   // A repeated action moves to the end, because the last sentence must describe the present.
   return [...(before?.actions ?? []), ...texts]

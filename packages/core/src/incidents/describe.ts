@@ -95,7 +95,8 @@ const describeEffect = ({ head, check, findings, vms, isOnHost }: EffectInput): 
   const effects = toChecks(findings.filter(({ isEffect, code }) => isEffect && code !== head.code));
   const titles = effects.map(({ title }) => title);
   // The title of `VM_UNAVAILABLE` already counts the VMs.
-  if (check.code === 'VM_UNAVAILABLE') return [vms.length === 1 ? check.impact : `${check.evidence}.`, ...titles].join(' ');
+  if (check.code === 'VM_UNAVAILABLE')
+    return [vms.length === 1 ? check.impact : `${check.evidence}.`, ...titles].join(' ');
   if (vms.length > 0) return [...describeOutages(vms), ...titles].join(' ');
   // Until its lease expires, nothing is known about the VMs of a host that does not respond.
   const isKnown = isOnHost && check.code !== 'MEMBER_UNREACHABLE';
@@ -113,7 +114,9 @@ const describeRecovery = (past: Past): Description => {
     cause: summary.cause,
     code: summary.code,
     subject: summary.subject,
-    title: isAboutInfrastructure(past) ? `${capitalize(nameCause(summary.cause))} has recovered.` : `Resolved: ${summary.title}`,
+    title: isAboutInfrastructure(past)
+      ? `${capitalize(nameCause(summary.cause))} has recovered.`
+      : `Resolved: ${summary.title}`,
     effect: downtime ? `${downtime.title} ${downtime.effect}` : 'No symptom remains.',
     nextStep: toQuietStep(text, past),
   };

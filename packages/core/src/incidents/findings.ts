@@ -83,7 +83,9 @@ export const listFindings = (evidence: Evidence, getSinceMs: (part: Part) => num
 /** Returns the checks of the findings. A published check lists only the items of these findings. */
 export const toChecks = (findings: readonly Finding[]): HealthCheck[] =>
   [...Map.groupBy(findings, (it) => ('check' in it ? it.check : it.code))].map(([key, same]) =>
-    typeof key === 'string' ? buildHealthCheck(key, same.flatMap((it) => ('item' in it ? [it.item] : [])) as never) : key,
+    typeof key === 'string'
+      ? buildHealthCheck(key, same.flatMap((it) => ('item' in it ? [it.item] : [])) as never)
+      : key,
   );
 
 const placeCheck = (check: HealthCheck, evidence: Evidence): [Source, Placement][] => {

@@ -80,7 +80,17 @@ const createCluster = ({ channel, mutes = [] }: Options = {}) => {
       ...evaluatePublished(published),
     ];
     const storage = { storageHosts: NAMES, storagePools: ['ceph'] };
-    const evidence = { checks, published, outages, restarts, nodes, members, self, isLeader: self === 'n0', ...storage };
+    const evidence = {
+      checks,
+      published,
+      outages,
+      restarts,
+      nodes,
+      members,
+      self,
+      isLeader: self === 'n0',
+      ...storage,
+    };
     const incidents = [...records.values()];
     const findings = listFindings(evidence, (part) => observed.get(part) ?? nowMs);
     observed = new Map(findings.map(({ part, sinceMs }) => [part, sinceMs]));
@@ -180,7 +190,10 @@ describe('the cause of an incident', () => {
     ],
     [
       'a backup destination',
-      { checks: [buildHealthCheck('BACKUP_OFF_SITE_FAILING')], published: { VM_BACKUP_FAILED: [{ vm: 'db', reason: '' }] } },
+      {
+        checks: [buildHealthCheck('BACKUP_OFF_SITE_FAILING')],
+        published: { VM_BACKUP_FAILED: [{ vm: 'db', reason: '' }] },
+      },
       [`warning ${buildHealthCheck('BACKUP_OFF_SITE_FAILING').title}`],
     ],
     ['a stall without an explanation', { outages: STALLED }, ['critical VM web is stalled.']],
@@ -202,7 +215,10 @@ describe('an incident', () => {
     cluster.run(60, { outages: STALLED, published: STORAGE_LINK });
     const bypass = { STORAGE_BYPASSED: [{ name: 'the link between n1 and n2', hosts: ['n1', 'n2'], disk: null }] };
     expect(cluster.run(300, { published: bypass })).toMatchObject([
-      { severity: 'warning', title: expect.stringMatching(/ This follows the failure of the link between n1 and n2\.$/) },
+      {
+        severity: 'warning',
+        title: expect.stringMatching(/ This follows the failure of the link between n1 and n2\.$/),
+      },
     ]);
     expect(cluster.run(20)).toMatchObject([{ title: 'The link between n1 and n2 has recovered.', isRecovered: true }]);
     expect(cluster.run(20)).toEqual([]);
@@ -358,7 +374,9 @@ describe('a cause', () => {
     cluster.run(100, { ...deadHost('n2'), published: downDisk('n2', 2) });
     cluster.run(10, { published: downDisk('n2', 2) });
     cluster.run(40);
-    expect(cluster.steps.map((step) => step.kind === 'put' && step.record.current.nextStep.action)).not.toContain('replace-disk');
+    expect(cluster.steps.map((step) => step.kind === 'put' && step.record.current.nextStep.action)).not.toContain(
+      'replace-disk',
+    );
     expect(cluster.history()).toEqual(['0 to 118: Host n2 is down.']);
   });
 
@@ -372,9 +390,14 @@ describe('a cause', () => {
     const cluster = createCluster();
     const low = { STORAGE_NEARLY_FULL: HEALTH_CHECKS.STORAGE_NEARLY_FULL.example };
     cluster.run(900, { published: low });
-    cluster.run(60, { published: { STORAGE_FULL: [{ isReserveReleased: false }], ...unusable('ceph') }, outages: STALLED });
+    cluster.run(60, {
+      published: { STORAGE_FULL: [{ isReserveReleased: false }], ...unusable('ceph') },
+      outages: STALLED,
+    });
     cluster.run(20, { published: { ...low, ...unusable('ceph') }, outages: STALLED });
-    expect(cluster.run(60, { published: low })).toMatchObject([{ title: 'Replicated storage is running low on space.' }]);
+    expect(cluster.run(60, { published: low })).toMatchObject([
+      { title: 'Replicated storage is running low on space.' },
+    ]);
     cluster.run(40);
     expect(cluster.history()).toEqual(['0 to 1040: Replicated storage is full.']);
   });

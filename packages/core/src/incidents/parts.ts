@@ -98,7 +98,12 @@ const STORAGE_KEY = 'pool/replicated storage';
 const toPools: Kind['affects'] = (_, { storagePools }) => storagePools.map((pool) => `pool/${pool}`);
 
 const pool = (keyPrefix: string): Kind => ({
-  identify: ([name]) => ({ cause: { kind: 'pool', name }, key: `${keyPrefix}/${name}`, action: 'show-pool', target: name }),
+  identify: ([name]) => ({
+    cause: { kind: 'pool', name },
+    key: `${keyPrefix}/${name}`,
+    action: 'show-pool',
+    target: name,
+  }),
   detectionMs: 90_000,
 });
 
@@ -168,7 +173,8 @@ const KINDS = {
   ceph: { affects: ([host]) => onHost(host, 'disks') },
   /** The disks that a host has in replicated storage. */
   disks: {
-    affects: ([host = ''], { storageHosts }) => (host === '*' || storageHosts.includes(host) ? ['storage-members'] : []),
+    affects: ([host = ''], { storageHosts }) =>
+      host === '*' || storageHosts.includes(host) ? ['storage-members'] : [],
   },
   /** The interfaces and the tunnels of a host. */
   network: {},

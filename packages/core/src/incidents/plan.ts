@@ -137,7 +137,9 @@ const maySoonExplain = ({ findings, incidents: [incident] }: Diagnosis, head: Fi
   const isSymptom = ({ isDirect, needs, part }: Finding): boolean =>
     !isDirect && (needs.length > 0 || describePart(part).isInfrastructure);
   if (best === undefined || findings.includes(head) || !isSymptom(best) || !isSymptom(head)) return false;
-  return (incident !== undefined || best.rank < head.rank) && nowMs - (incident?.sinceMs ?? best.sinceMs) < 2 * SEARCH_MS;
+  return (
+    (incident !== undefined || best.rank < head.rank) && nowMs - (incident?.sinceMs ?? best.sinceMs) < 2 * SEARCH_MS
+  );
 };
 
 const getGraceMs = ({ status, hasLeader }: PlanView, { findings }: Diagnosis, head: Finding): number => {

@@ -14,7 +14,6 @@
  * - `POST /v1/replica/hand-over` asks the leader to transfer leadership. Only voters may call it.
  */
 import * as z from 'zod';
-import { LeaderGapSchema } from '../incidents/downtime';
 import { DefragmentResultSchema, ReclaimStatusSchema } from '../cluster/defragmentation';
 import { DiskSchema } from '../cluster/disk';
 import { EtcdDataSchema } from '../cluster/etcd-change';
@@ -22,6 +21,7 @@ import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from '../cluster/join-
 import { PeerLinkSchema } from '../cluster/links';
 import { MemberIdSchema, MemberNameSchema } from '../cluster/member';
 import { TimersSchema } from '../cluster/timers';
+import { LeaderGapSchema } from '../incidents/downtime';
 import { KnownMemberSchema } from './known-member';
 
 const UrlSchema = z

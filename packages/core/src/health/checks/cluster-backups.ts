@@ -1,10 +1,10 @@
 // The health checks about cluster backups and the recovery kit.
 
-import { OBJECT_STORE, toPart, toSymptom } from '../../incidents/parts';
 import type { LifecycleProblem } from '../../cluster-backups/snapshots/bucket-lifecycle';
 import { MISSING_LOCK_REASONS, type ObjectLockStatus } from '../../cluster-backups/snapshots/object-lock-status';
 import type { Retention, RetentionTier } from '../../cluster-backups/snapshots/retention';
 import type { KitProblem } from '../../cluster-restore/recovery/kit';
+import { OBJECT_STORE, toPart, toSymptom } from '../../incidents/parts';
 import { advice, step, type Wording } from '../../steps/advice';
 import { formatDuration } from '../../text/duration';
 import { formatTime } from '../../text/format';

@@ -1,7 +1,7 @@
 // The health checks about the etcd database, and the disks and files of the replicas.
 
-import { toPart, toSymptom } from '../../incidents/parts';
 import { type Disk, evaluateDisk } from '../../cluster/disk';
+import { toPart, toSymptom } from '../../incidents/parts';
 import { advice, shellCommand, step } from '../../steps/advice';
 import { formatBytes, pluralize } from '../../text/format';
 import { type CheckMessages, defineCheck } from '../declaration';
@@ -89,7 +89,10 @@ export const databaseChecks = {
     },
     find: ({ disks }) => disks.filter(({ disk }) => disk.isHung || evaluateDisk(disk) !== 'fine'),
     // The disk of the backups, and a disk that still has space, do not stop the host.
-    about: ({ subject, severity }) => ({ part: toPart(severity === 'critical' ? 'system-disk' : 'disk-space', subject), isDirect: true }),
+    about: ({ subject, severity }) => ({
+      part: toPart(severity === 'critical' ? 'system-disk' : 'disk-space', subject),
+      isDirect: true,
+    }),
     describe: ({ name, disk }) => {
       if (disk.isHung) return describeHungDisk(name, disk);
       const { use, path, freeBytes, totalBytes, freeFiles, fullInMs } = disk;
@@ -122,7 +125,8 @@ export const databaseChecks = {
       majority: ['quorate-0', 'quorate-2'],
     },
     find: (view) => [...findAlarm(view, 'CORRUPT'), ...view.corrupt],
-    about: ({ subject }) => (subject ? { part: toPart('replica', subject), isDirect: true } : toSymptom('corruption', null)),
+    about: ({ subject }) =>
+      subject ? { part: toPart('replica', subject), isDirect: true } : toSymptom('corruption', null),
     describe: (facts) => {
       if ('message' in facts)
         return {

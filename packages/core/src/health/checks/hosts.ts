@@ -1,7 +1,7 @@
 // The health checks about hosts that do not respond, and about their hardware and operating systems.
 
-import { toPart, toSymptom } from '../../incidents/parts';
 import { isUp } from '../../cluster/member';
+import { toPart, toSymptom } from '../../incidents/parts';
 import { advice, step, type Wording } from '../../steps/advice';
 import { formatTime, pluralize } from '../../text/format';
 import { defineCheck, definePublishedCheck } from '../declaration';
@@ -57,7 +57,10 @@ export const hostChecks = {
     example: { name: 'host-4', since: '2026-06-06T03:15:00.000Z', vms: [] },
     find: (view) => findSilentNodes(view).filter(({ isHostDown }) => !isHostDown),
     // A host that joins or returns starts its agent last.
-    about: ({ subject, severity }) => ({ part: toPart('node', subject), ...(severity === 'warning' && { graceMs: 15_000 }) }),
+    about: ({ subject, severity }) => ({
+      part: toPart('node', subject),
+      ...(severity === 'warning' && { graceMs: 15_000 }),
+    }),
     describe: (host) => ({
       severity: host.vms.length > 0 ? 'critical' : 'warning',
       title: `Host ${host.name} is not ready.`,
@@ -132,7 +135,8 @@ export const hostChecks = {
     {
       guide: 'guides/host-disks#mount-an-nfs-export',
       example: [{ host: 'host-4', pool: 'nas', source: 'nas:/srv/vms' }],
-    aboutItem: ({ host, pool }) => toSymptom('mount', `${pool}/${host}`, toPart('pool', pool, host), toPart('node', host)),
+      aboutItem: ({ host, pool }) =>
+        toSymptom('mount', `${pool}/${host}`, toPart('pool', pool, host), toPart('node', host)),
       describe: (mounts) => ({
         severity: 'warning',
         title: `An NFS storage pool is missing on ${nameHosts(mounts)}.`,

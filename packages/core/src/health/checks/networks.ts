@@ -18,7 +18,9 @@ type FailedPath = {
 type NodeProblem = { readonly node: string; readonly reason: string };
 
 /** `vms` are the backends that should run, and `hosts` are their hosts and those that do not serve the load balancer. */
-type UnhealthyBalancer = Readonly<Record<'name' | 'reason', string> & Partial<Record<'vms' | 'hosts', readonly string[]>>>;
+type UnhealthyBalancer = Readonly<
+  Record<'name' | 'reason', string> & Partial<Record<'vms' | 'hosts', readonly string[]>>
+>;
 
 const PATH_REMEDIES = {
   unreachable:
@@ -148,7 +150,12 @@ export const networkChecks = {
     guide: 'guides/vm-load-balancers#health-checks',
     example: [{ name: 'shop', reason: 'All backends are down.' }],
     aboutItem: ({ name, vms = [], hosts = [] }) =>
-      toSymptom('load-balancer', name, ...vms.flatMap((vm) => [toPart('vm', vm), toPart('stall', vm)]), ...hosts.map((host) => toPart('node', host))),
+      toSymptom(
+        'load-balancer',
+        name,
+        ...vms.flatMap((vm) => [toPart('vm', vm), toPart('stall', vm)]),
+        ...hosts.map((host) => toPart('node', host)),
+      ),
     describe: (balancers) => ({
       severity: 'warning',
       title: `${balancers.length === 1 ? `Load balancer ${balancers[0]?.name} is` : `${balancers.length} load balancers are`} unhealthy.`,

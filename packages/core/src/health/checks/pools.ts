@@ -38,7 +38,10 @@ export const poolChecks = {
     guide: 'guides/storage-pools#health-checks',
     action: 'show-storage',
     example: [{ pool: 'nas', node: null, freeBytes: 2 ** 35, totalBytes: 2 ** 40, isFull: false }],
-    aboutItem: ({ pool, node, isFull }) => ({ part: toPart(isFull ? 'pool-full' : 'pool-space', pool, node), isDirect: true }),
+    aboutItem: ({ pool, node, isFull }) => ({
+      part: toPart(isFull ? 'pool-full' : 'pool-space', pool, node),
+      isDirect: true,
+    }),
     describe: (directories) => ({
       severity: directories.some(({ isFull }) => isFull) ? 'critical' : 'warning',
       title: `${countPools(directories)} nearly full.`,
@@ -107,7 +110,8 @@ export const poolChecks = {
   }>({
     guide: 'guides/storage-pools#health-checks',
     example: [{ image: 'golden', canDownload: false, silentHosts: [] }],
-    aboutItem: ({ image, silentHosts }) => toSymptom('image', image, ...silentHosts.map((host) => toPart('node', host))),
+    aboutItem: ({ image, silentHosts }) =>
+      toSymptom('image', image, ...silentHosts.map((host) => toPart('node', host))),
     describe: (images) => ({
       severity: images.every(({ canDownload }) => canDownload) ? 'info' : 'warning',
       title: `${images.length === 1 ? `Image ${images[0]?.image} has` : `${images.length} images have`} no copy on a reachable host.`,
@@ -115,7 +119,8 @@ export const poolChecks = {
         'A VM cannot be created from an image without a copy, unless the same file can still be downloaded from its URL.',
       evidence: describeFirst(
         images,
-        ({ image, silentHosts }) => `${image} (${silentHosts.length === 0 ? 'no host has a copy' : 'some hosts did not respond'})`,
+        ({ image, silentHosts }) =>
+          `${image} (${silentHosts.length === 0 ? 'no host has a copy' : 'some hosts did not respond'})`,
       ),
       remedy: advice`Start a host that has a copy, or download the image again with ${step('copy-image')}. If all copies are lost, delete the image and create it again.`,
     }),

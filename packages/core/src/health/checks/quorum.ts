@@ -1,8 +1,8 @@
 // The health checks about the quorum and the generation of the cluster.
 
-import { toPart, toSymptom } from '../../incidents/parts';
 import { isUp } from '../../cluster/member';
 import { describeNewerGenerationRemedy } from '../../cluster-restore/recovery/generation';
+import { toPart, toSymptom } from '../../incidents/parts';
 import { advice, step } from '../../steps/advice';
 import { formatTime, pluralize } from '../../text/format';
 import { defineCheck } from '../declaration';

@@ -1,7 +1,7 @@
 // The health checks about replicas that are unavailable or are joining.
 
-import { PASSING_MS, toPart, toSymptom } from '../../incidents/parts';
 import { isUp, type Maintenance } from '../../cluster/member';
+import { PASSING_MS, toPart, toSymptom } from '../../incidents/parts';
 import type { RejoinReason } from '../../join/rejoin';
 import { advice, step, type Wording } from '../../steps/advice';
 import { formatTime } from '../../text/format';

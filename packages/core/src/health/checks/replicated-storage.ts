@@ -50,7 +50,10 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ missing: 'monitors' }],
-    aboutItem: ({ missing }) => ({ needs: [toPart('storage-members')], ...(missing === 'manager' ? { part: toPart('manager'), graceMs: PASSING_MS } : { part: toPart('storage') }) }),
+    aboutItem: ({ missing }) => ({
+      needs: [toPart('storage-members')],
+      ...(missing === 'manager' ? { part: toPart('manager'), graceMs: PASSING_MS } : { part: toPart('storage') }),
+    }),
     describe: ([first]) =>
       first?.missing === 'manager'
         ? {
@@ -110,7 +113,11 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ down: ['host-4'], offline: ['host-4'], inQuorum: 2 }],
-    aboutItem: ({ down }) => ({ part: toPart('monitors', ...down), needs: down.map((host) => toPart('ceph', host)), graceMs: PASSING_MS }),
+    aboutItem: ({ down }) => ({
+      part: toPart('monitors', ...down),
+      needs: down.map((host) => toPart('ceph', host)),
+      graceMs: PASSING_MS,
+    }),
     describe: ([first = { down: [], offline: [], inQuorum: 0 }]) => ({
       severity: 'warning',
       title: 'Replicated storage has fewer than three working monitors.',
@@ -237,7 +244,10 @@ export const replicatedStorageChecks = {
     guide: 'guides/replicated-storage#health-checks',
     action: 'show-storage',
     example: [{ code: 'MON_CLOCK_SKEW', isError: false, message: 'clock skew detected on mon.host-4' }],
-    aboutItem: ({ code, isError }) => ({ ...toSymptom('ceph', code, toPart('storage-members')), ...(!isError && { graceMs: PASSING_MS }) }),
+    aboutItem: ({ code, isError }) => ({
+      ...toSymptom('ceph', code, toPart('storage-members')),
+      ...(!isError && { graceMs: PASSING_MS }),
+    }),
     describe: (checks) => ({
       severity: checks.some(({ isError }) => isError) ? 'critical' : 'warning',
       title: `Ceph reports ${checks.length === 1 ? 'a problem' : `${checks.length} problems`} in replicated storage.`,
@@ -316,5 +326,7 @@ const placeDisk = ({ host, osd, disk }: StorageDisk, state: string): Placement =
   part: toPart('osd', host, osd, disk),
   needs: [toPart('ceph', host), toPart('bypass', host)],
   title: `Disk ${disk} on ${host} is ${state}.`,
-  nextStep: { text: `Check the disk, its cable and its controller, and replace the disk (OSD ${osd}) if it is faulty.` },
+  nextStep: {
+    text: `Check the disk, its cable and its controller, and replace the disk (OSD ${osd}) if it is faulty.`,
+  },
 });

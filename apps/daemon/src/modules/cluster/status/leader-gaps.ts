@@ -4,11 +4,13 @@
  */
 import { uptime } from 'node:os';
 import { join } from 'node:path';
+import { votesNeeded } from '@quorate/core/cluster/quorum';
 import { type Downtime, findDowntime, type GapReport, type LeaderGap } from '@quorate/core/incidents/downtime';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import * as z from 'zod';
-import type { PeerReport } from './cluster-facts';
+import type { ClusterFacts } from './cluster-facts';
+import type { CachedMember } from './member-cache';
 
 // @stored data/leader-seen.json
 export const LeaderSeenSchema = z.object({ v: z.literal(1), atMs: z.number() });
@@ -23,9 +25,19 @@ const leaderSeenFile = (dataDir: string): string => join(dataDir, 'leader-seen.j
 
 /** The times are monotonic. */
 type Gap = { readonly sinceMs: number; readonly untilMs: number; readonly state: LeaderGap['state'] };
-type Voters = { readonly self: string | null; readonly others: readonly (PeerReport | null)[] };
+type Deps = {
+  readonly dataDir: string;
+  readonly clock: Pick<Clock, 'monotonic' | 'now'>;
+  readonly externalFacts: () => Pick<ClusterFacts, 'self'>;
+};
+type Contacts = Pick<ClusterFacts, 'peerErrors' | 'peerReports'> & { readonly isResponding: (id: string) => boolean };
 
-export const createLeaderGaps = (dataDir: string, clock: Pick<Clock, 'monotonic' | 'now'>) => {
+export const createLeaderGaps = (deps: Deps, contacts: Contacts, getMembers: () => readonly CachedMember[]) => {
+  const { dataDir, clock } = deps;
+  const listVoters = () => getMembers().filter(({ role }) => role === 'voter');
+  const isSelf = ({ id }: CachedMember): boolean => id === deps.externalFacts().self.memberId;
+  const isRunning = (it: CachedMember) => isSelf(it) || contacts.isResponding(it.id) || contacts.peerErrors.has(it.id);
+  const isAlone = (): boolean => listVoters().filter(isRunning).length < votesNeeded(listVoters().length);
   const startedAtMs = clock.monotonic();
   let seenAtMs: number | null = null;
   let latest: Gap | null = null;
@@ -65,10 +77,10 @@ export const createLeaderGaps = (dataDir: string, clock: Pick<Clock, 'monotonic'
   };
 
   return {
-    /** Call this after each poll of the local etcd. `isAlone` means that no majority of the daemons responds. */
-    note: async ({ hasLeader, isAlone }: { readonly hasLeader: boolean; readonly isAlone: boolean }): Promise<void> => {
+    /** Call this after each poll of the local etcd. */
+    note: async (hasLeader: boolean): Promise<void> => {
       if (!isLoaded) await load().catch(() => undefined);
-      polls = { total: polls.total + 1, alone: polls.alone + Number(isAlone) };
+      polls = { total: polls.total + 1, alone: polls.alone + Number(!hasLeader && isAlone()) };
       if (!hasLeader) return;
       latest = findCurrentGap() ?? latest;
       seenAtMs = clock.monotonic();
@@ -80,18 +92,18 @@ export const createLeaderGaps = (dataDir: string, clock: Pick<Clock, 'monotonic'
      * Returns the part of this replica's latest gap in which no other voter had a leader either, or null if there is
      * none. Returns undefined until that is known.
      */
-    findDowntime: ({ self, others }: Voters): Downtime | null | undefined => {
+    findDowntime: (): Downtime | null | undefined => {
       const gap = report();
       if (gap === null) return null;
       if (findCurrentGap() !== null) return undefined;
       const atMs = clock.now();
-      const reports = others.flatMap((other): GapReport[] => {
-        const { name = '', leaderGap } = other?.status ?? {};
-        const isCurrent = other !== null && other.atMs >= atMs - gap.endedAgoMs;
-        return isCurrent && leaderGap !== undefined ? [{ name, atMs: other.atMs, gap: leaderGap }] : [];
+      const reports = listVoters().flatMap((voter): GapReport[] => {
+        if (isSelf(voter)) return [{ name: voter.name, atMs, gap }];
+        const other = contacts.peerReports.get(voter.id);
+        if (other?.status.leaderGap === undefined || other.atMs < atMs - gap.endedAgoMs) return [];
+        return [{ name: voter.name, atMs: other.atMs, gap: other.status.leaderGap }];
       });
-      const own = self === null ? [] : [{ name: self, atMs, gap }];
-      const downtime = findDowntime([...own, ...reports], own.length + others.length);
+      const downtime = findDowntime(reports, listVoters().length);
       return downtime === undefined && gap.endedAgoMs > REPORTS_WITHIN_MS ? null : downtime;
     },
   };

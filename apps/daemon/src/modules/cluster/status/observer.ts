@@ -8,7 +8,6 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type Duties, NO_DUTIES } from '@quorate/core/cluster/duties';
 import { isJoinLive } from '@quorate/core/cluster/join-saga';
-import { votesNeeded } from '@quorate/core/cluster/quorum';
 import { addSample, type ProgressSample } from '@quorate/core/cluster/progress';
 import type { Downtime, LeaderGap } from '@quorate/core/incidents/downtime';
 import { type JoinRecord, type PeerView, PeerViewSchema } from '@quorate/core/join/join-record';
@@ -131,18 +130,7 @@ export const createObserver = (deps: ObserverDeps, cachedMembers: readonly Cache
   const serialize = memoizeByObject(serializeWithoutTimings);
   let polled = feed.get();
 
-  const gaps = createLeaderGaps(deps.dataDir, deps.clock);
-  const listVoters = () => {
-    const { memberId, name } = deps.externalFacts().self;
-    const ids = members.flatMap(({ id, role }) => (role === 'voter' ? id : []));
-    return { self: ids.includes(memberId) ? name : null, ids: ids.filter((id) => id !== memberId) };
-  };
-  const isAlone = (): boolean => {
-    const { ids } = listVoters();
-    const running = ids.filter((id) => contacts.isResponding(id) || contacts.peerErrors.has(id));
-    return running.length + 1 < votesNeeded(ids.length + 1);
-  };
-
+  const gaps = createLeaderGaps(deps, contacts, () => members);
   const readStored = createStoredStateReader(deps);
   const readLists = async (previousStatus: EtcdStatus | null, signal: AbortSignal): Promise<void> => {
     // If etcd has not responded since the previous poll, reading from it would only delay this poll.
@@ -176,18 +164,11 @@ export const createObserver = (deps: ObserverDeps, cachedMembers: readonly Cache
     isResponding: contacts.isResponding,
     etcdStatus: contacts.etcdStatus,
     leaderGap: gaps.report,
-    findDowntime: () => {
-      if (gaps.report() === null) return null;
-      const { self, ids } = listVoters();
-      return gaps.findDowntime({ self, others: ids.map((id) => peerReports.get(id) ?? null) });
-    },
+    findDowntime: gaps.findDowntime,
     members: () => members,
     duties: () => duties,
     formerUrls: () => formerUrls,
-    view: () => ({
-      members: members.map((member) => ({ ...member, peerUrls: [...member.peerUrls] })),
-      joins: [...joins],
-    }),
+    view: () => ({ members: members.map((it) => ({ ...it, peerUrls: [...it.peerUrls] })), joins: [...joins] }),
     nextPollDelayMs: () => {
       const intervalMs = isIdle && !isViewed() ? POLL_INTERVAL_MS.idle : POLL_INTERVAL_MS.active;
       return shortenForSilentMembers(intervalMs, [...peerReports.values()], deps.clock.now());
@@ -199,15 +180,11 @@ export const createObserver = (deps: ObserverDeps, cachedMembers: readonly Cache
       const previousStatus = etcd;
       await contacts.pollEtcd(signal);
       etcd = contacts.etcdStatus();
-      const hasLeader = etcd !== null && etcd !== previousStatus && etcd.leaderId !== 0n;
-      await gaps.note({ hasLeader, isAlone: !hasLeader && isAlone() });
+      await gaps.note(etcd !== null && etcd !== previousStatus && etcd.leaderId !== 0n);
       await readLists(previousStatus, signal).catch(() => undefined);
       const selfId = deps.externalFacts().self.memberId;
-      await Promise.all(
-        members
-          .filter(({ id, replicaUrl }) => id !== selfId && replicaUrl !== null)
-          .map((member) => contacts.pollPeer(member, signal)),
-      );
+      const peers = members.filter(({ id, replicaUrl }) => id !== selfId && replicaUrl !== null);
+      await Promise.all(peers.map((member) => contacts.pollPeer(member, signal)));
       signal.throwIfAborted();
       contacts.evaluate(members);
       deps.clock.recompute(selfId, members);

@@ -3,6 +3,7 @@
  * written yet, for example because the cluster has no leader.
  */
 import type { QuorateEvent } from '@quorate/core/events/event';
+import type { HealthCheck } from '@quorate/core/health/health-check';
 import { hasRecorded } from '@quorate/core/incidents/diagnose';
 import type { Downtime } from '@quorate/core/incidents/downtime';
 import { filterStepsWithoutLeader } from '@quorate/core/incidents/plan';
@@ -13,7 +14,6 @@ import {
   type IncidentStep,
   type StepEvent,
 } from '@quorate/core/incidents/record';
-import type { HealthCheck } from '@quorate/core/health/health-check';
 import { withTimeout } from '@quorate/kit/abort';
 import { createEventId } from '@quorate/kit/ids';
 import type { ServiceContext } from '../../../platform/context';

@@ -19,7 +19,7 @@ import {
 import type { IncidentDetails, ListIncidentsOutput } from '@quorate/core/api/incidents';
 import { AppError, toAppError } from '@quorate/core/errors/app-error';
 import { HEALTH_CHECK_CODES } from '@quorate/core/health/catalog';
-import { type IncidentRecord, sortIncidents, toIncident, toTimeline } from '@quorate/core/incidents/record';
+import { sortIncidents, toIncident, toTimeline } from '@quorate/core/incidents/record';
 import { advice, step } from '@quorate/core/steps/advice';
 import { warnAndContinue } from '@quorate/kit/failure-log';
 import { randomHex } from '@quorate/kit/ids';

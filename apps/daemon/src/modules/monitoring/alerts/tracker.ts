@@ -32,6 +32,7 @@ const ACTION_TEXTS: Partial<Record<EventType, (event: QuorateEvent) => string>> 
   'host.fenced': ({ subject }) => `Quorate powered ${subject} off through its BMC.`,
   'host.fence-ended': ({ subject }) => `Quorate powered ${subject} on again.`,
   'host.fence-failed': ({ subject, detail }) => `Quorate cannot power-cycle ${subject}. ${detail}.`,
+  'host.service-restarted': ({ subject, detail }) => `On ${subject}, ${detail}.`,
   'storage.bypassed': ({ subject }) => `Replicated storage stopped using ${subject}.`,
   'storage.returned': ({ subject }) => `Replicated storage uses ${subject} again.`,
   'storage.daemon-restarted': ({ subject, detail }) => `On ${subject}, ${detail}.`,
@@ -97,7 +98,11 @@ export const createTracker = (context: TrackerContext, journal: Journal) => {
       observedAtMs = new Map(findings.map(({ part }) => [part, getObservedAtMs(part)]));
       const diagnoses = diagnose({ findings, incidents, topology: evidence, downtime, nowMs });
       journal.setChecks(
-        new Map(diagnoses.flatMap(({ incidents: [it], findings }) => (it && findings.length > 0 ? [[it.id, toChecks(findings)]] : []))),
+        new Map(
+          diagnoses.flatMap(({ incidents: [it], findings }) =>
+            it && findings.length > 0 ? [[it.id, toChecks(findings)]] : [],
+          ),
+        ),
       );
       const view: PlanView = {
         nowMs,

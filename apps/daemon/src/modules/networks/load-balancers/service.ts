@@ -132,7 +132,9 @@ const findProblems = (cache: LoadBalancersStore['cache'], vms: readonly VmResour
     if (ready === undefined || (ready.status !== 'false' && !report?.nodeErrors.length)) return [];
     const selected = new Set(listBackends(balancer, vms).map(({ vm }) => vm));
     const backends = vms.filter(({ name, value }) => selected.has(name) && value.desired === 'running');
-    const hosts = new Set([...backends.map(({ value }) => value), ...(report?.nodeErrors ?? [])].map(({ node }) => node));
+    const hosts = new Set(
+      [...backends.map(({ value }) => value), ...(report?.nodeErrors ?? [])].map(({ node }) => node),
+    );
     return [{ name: balancer.name, reason: ready.message, vms: backends.map(({ name }) => name), hosts: [...hosts] }];
   });
 
