@@ -129,8 +129,22 @@ export const removeImage = async (context: ImageContext, name: string): Promise<
   await deleteImage(context, name);
 };
 
+/** The name has the time of the image's creation, and after the last dot the name that it will get. */
+const toIncompleteName = (name: string, nowMs: number): string =>
+  `${INCOMPLETE_PREFIX}${Math.floor(nowMs)}-${randomHex(8)}.${Buffer.from(name).toString('base64url')}`;
+
+/** A rename adds the new name before it removes the old one. After a crash in between, both refer to a volume in use. */
+const isPublished = async ({ ceph }: ImageContext, incompleteName: string): Promise<boolean> => {
+  const [, , encoded] = incompleteName.split('.');
+  if (encoded === undefined) return false;
+  const readId = async (name: string) => (await ceph.readObject(`rbd_id.${toImageName(name)}`)).text;
+  const id = await readId(Buffer.from(encoded, 'base64url').toString());
+  return id !== '' && id === (await readId(incompleteName));
+};
+
 /** Deletes an incomplete image. A tool that was killed still counts as a client, which would prevent the deletion. */
 const discardImage = async (context: ImageContext, name: string): Promise<void> => {
+  if (await isPublished(context, name)) return;
   for (const address of await context.ceph.listWatchers(name))
     await context.ceph.blocklist(address, EXITED_CLIENT_SECONDS);
   await deleteImage(context, name);
@@ -144,7 +158,8 @@ export const sweepImages = async (context: ImageContext): Promise<void> => {
   for (const name of await listNames(context)) {
     const ageMs = context.nowMs() - Number.parseInt(name.slice(INCOMPLETE_PREFIX.length), 10);
     const isOld = name.startsWith(INCOMPLETE_PREFIX) && ageMs > ABANDONED_MS;
-    if (isOld && (await context.ceph.listWatchers(name)).length === 0) await deleteImage(context, name);
+    if (!isOld || (await context.ceph.listWatchers(name)).length > 0) continue;
+    if (!(await isPublished(context, name))) await deleteImage(context, name);
   }
 };
 
@@ -166,12 +181,12 @@ const publishImage = async (
   const { ceph } = context;
   if ((await readInfo(context, name)) !== null) return;
   await requireSpace(context, needsBytes);
-  const temporaryName = `${INCOMPLETE_PREFIX}${Math.floor(context.nowMs())}-${randomHex(8)}`;
+  const temporaryName = toIncompleteName(name, context.nowMs());
   const temporary = ceph.toSpec(temporaryName);
   try {
     await build(temporaryName);
     if (/^image-.+@/.test(name)) await ceph.rbd(['snap', 'create', `${temporary}@${BASE_SNAPSHOT}`]);
-    // A rename has several steps. If it were killed between them, both names would refer to the same data.
+    // A rename that is killed halfway leaves both names.
     await ceph.rbd(['rename', temporary, ceph.toSpec(name)], { timeoutMs: LONG_TIMEOUT_MS });
   } catch (error) {
     // An image that cannot be deleted now is deleted by a later sweep.
