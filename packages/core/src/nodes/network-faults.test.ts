@@ -55,6 +55,10 @@ describe('findNetworkFaults', () => {
     expect(diagnose(reports)).toEqual(['a-b storage down']);
   });
 
+  it('names no link while the first two hosts return from an outage of all links', () => {
+    expect(diagnose(['a>bc management+storage down', 'b>ac management+storage down'], { x: DEAD, y: DEAD })).toEqual([]);
+  });
+
   it('names the milder fault if the ends of a link differ', () => {
     expect(diagnose(['a>b storage down', 'b>a storage loss'])).toEqual(['a-b storage loss']);
   });

@@ -3,10 +3,11 @@
  *
  * etcd reads from its peers without a timeout, and has no API to close a connection. After an outage, it therefore
  * waits for TCP's next retransmission, which can be two minutes away. A restart replaces the connections, and needs no
- * privileges. It cannot repeat without a new outage, because the kernel's backoff is the evidence for it.
+ * privileges. It cannot repeat without a new outage, because it needs a connection that has seen one.
  */
 import { readFile } from 'node:fs/promises';
 import { connect, createSecureContext, type SecureContext } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
 import { votesNeeded } from '@quorate/core/cluster/quorum';
 import { succeeds } from '@quorate/core/errors/attempt';
 import type { KnownMember } from '@quorate/core/join/known-member';
@@ -34,6 +35,8 @@ type Outage = {
   readonly stalledSinceMs: Map<string, number>;
   /** For each member ID, the connections that etcd had when that member was last unreachable. */
   readonly interrupted: Map<string, ReadonlySet<string>>;
+  /** For each member ID, since when its host has not answered a new connection at all. */
+  readonly silentSinceMs: Map<string, number>;
 };
 
 export type PeerProbe = {
@@ -73,7 +76,7 @@ export const watchStalledConnections = (deps: Deps): void => {
       outage = null;
       return;
     }
-    outage ??= { stalledSinceMs: new Map(), interrupted: new Map() };
+    outage ??= { stalledSinceMs: new Map(), interrupted: new Map(), silentSinceMs: new Map() };
     if (!(await observeOutage(deps, outage, { pid, roundMs }))) return;
     // The other members reach the same verdict within this time, and restart together instead of one after another.
     await systemClock.sleep(2 * roundMs, signal);
@@ -84,7 +87,7 @@ export const watchStalledConnections = (deps: Deps): void => {
   };
   runLoop({
     name: 'stalled etcd connections',
-    everyMs: () => (outage?.stalledSinceMs.size ? roundMs / 2 : INTERVAL_MS[hasLeader() ? 'busy' : 'leaderless']),
+    everyMs: () => (outage?.stalledSinceMs.size || outage?.silentSinceMs.size ? roundMs / 2 : INTERVAL_MS[hasLeader() ? 'busy' : 'leaderless']),
     pause: { until: observer.changes, unless: () => outage !== null, maxMs: INTERVAL_MS.idle },
     signal,
     logger,
@@ -115,7 +118,7 @@ export const needsNewConnections = (facts: {
   const hasStalledAddress = ({ reachedAt }: PeerProbe): boolean =>
     stalled.some(({ remote }) => remote.address === reachedAt?.address && !remote.address.startsWith('127.'));
   const hasReturned = ({ reachedAt, interrupted }: PeerProbe): boolean =>
-    interrupted.some(({ remote }) => remote.address === reachedAt?.address && remote.port === reachedAt.port);
+    interrupted.some(({ remote }) => isDeepStrictEqual(remote, reachedAt));
   const unreachable = peers.filter(({ reachedAt }) => reachedAt === null).length;
   const exceedsUnreachable = unreachable === 0 || facts.stalledStreams > STREAMS_PER_PEER * unreachable;
   return reachedVoters.some(hasStalledAddress) || reachedVoters.some(hasReturned) || exceedsUnreachable;
@@ -124,7 +127,7 @@ export const needsNewConnections = (facts: {
 /** Adds etcd's connections and one round of probes to `outage`, and returns whether etcd should be restarted. */
 const observeOutage = async (
   { flags, observer, self }: Deps,
-  { stalledSinceMs, interrupted }: Outage,
+  { stalledSinceMs, interrupted, silentSinceMs }: Outage,
   { pid, roundMs }: { readonly pid: number; readonly roundMs: number },
 ): Promise<boolean> => {
   const connections = await listProcessConnections(pid);
@@ -132,15 +135,21 @@ const observeOutage = async (
   for (const inode of stalledSinceMs.keys()) if (!inodes.has(inode)) stalledSinceMs.delete(inode);
   // A connection that recovers stays listed, because the peer's connection to this member has its own timer.
   for (const { inode } of connections.filter(isStalled)) stalledSinceMs.getOrInsert(inode, systemClock.monotonic());
-  if (stalledSinceMs.size === 0) return false;
 
   const { certFile, keyFile, caFile } = flags.peer;
   const [cert, key, ca] = await Promise.all([certFile, keyFile, caFile].map((file) => readFile(file)));
   const secureContext = createSecureContext({ cert, key, ca });
   const probe = async ({ id, role, peerUrls: [url] }: KnownMember): Promise<PeerProbe> => {
-    const reachedAt = url === undefined ? null : await connectToPeer(url, secureContext, roundMs);
+    const result = url === undefined ? null : await connectToPeer(url, secureContext, roundMs);
+    const reachedAt = result === 'silent' ? null : result;
     if (reachedAt === null) interrupted.set(id, inodes);
     const older = connections.filter(({ inode }) => interrupted.get(id)?.has(inode));
+    const sinceMs = silentSinceMs.get(id) ?? systemClock.monotonic();
+    // A connection on which etcd only reads shows no backoff here, but its other end is in backoff.
+    if (reachedAt !== null && systemClock.monotonic() - sinceMs >= SELF_RECOVERY_MS)
+      for (const { inode, remote } of older) if (isDeepStrictEqual(remote, reachedAt)) stalledSinceMs.set(inode, sinceMs);
+    if (result === 'silent') silentSinceMs.set(id, sinceMs);
+    else silentSinceMs.delete(id);
     return { isVoter: role === 'voter', reachedAt, interrupted: older };
   };
   const others = observer.members().filter(({ id }) => id !== self().memberId);
@@ -154,22 +163,27 @@ const observeOutage = async (
 };
 
 /**
- * Returns the address at which a peer has completed a TLS handshake, or null. The kernel would also accept a TCP
- * connection for a frozen process. The timeout is short, because each new attempt avoids the backoff of the SYN.
+ * Returns the address at which a peer has completed a TLS handshake, `silent` if its host has not answered, or null. The
+ * kernel would also accept a TCP connection for a frozen process. The timeout is short, because each new attempt avoids the backoff of the SYN.
  */
 const connectToPeer = (
   url: string,
   secureContext: SecureContext,
   timeoutMs: number,
-): Promise<OpenConnection | null> => {
-  const { promise, resolve } = Promise.withResolvers<OpenConnection | null>();
+): Promise<OpenConnection | 'silent' | null> => {
+  const { promise, resolve } = Promise.withResolvers<OpenConnection | 'silent' | null>();
   // Members are authenticated by the cluster's CA, and the probe sends no data.
   const socket = connect({ ...parsePeerUrl(url), secureContext, checkServerIdentity: () => undefined });
-  socket.setTimeout(timeoutMs).once('connect', () => socket.setTimeout(HANDSHAKE_TIMEOUT_MS));
+  let isConnected = false;
+  socket.setTimeout(timeoutMs).once('connect', () => {
+    isConnected = true;
+    socket.setTimeout(HANDSHAKE_TIMEOUT_MS);
+  });
+  socket.on('timeout', () => resolve(isConnected ? null : 'silent'));
   socket.once('secureConnect', () =>
     resolve({ address: String(socket.remoteAddress), port: Number(socket.remotePort) }),
   );
-  for (const event of ['timeout', 'error', 'close']) socket.on(event, () => resolve(null));
+  for (const event of ['error', 'close']) socket.on(event, () => resolve(null));
   return promise.finally(() => socket.destroy());
 };
 

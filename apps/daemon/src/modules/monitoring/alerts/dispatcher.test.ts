@@ -15,7 +15,7 @@ const listAttempts = async (error: AppError): Promise<string[]> => {
     current: { severity },
     summary: {},
     scope: { key: severity },
-    checks: [],
+    checks: [{}],
     notified: {},
     openedMs: 0,
     untilMs: null,
