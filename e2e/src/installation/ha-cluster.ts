@@ -1,4 +1,4 @@
-/** Sets up the hosts of the drill `high-availability`, and returns them to the same state before each of its tests. */
+/** Sets up the hosts of the drills with HA VMs, and returns them to the same state before each test. */
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
@@ -10,14 +10,14 @@ import { type Member, POLL, type StorageCluster, WAIT } from './storage-cluster'
 import { placeVm, setUpStorage, TINY_OPTIONS } from './storage-steps';
 import { step } from './test-hosts';
 
-/** This VM has UEFI variables and a TPM, and waits in the firmware's shell. */
+/** This VM has UEFI variables and a TPM, and waits in the firmware's shell. It requires `hasFirmware`. */
 export const UEFI_VM = 'uefi';
 const CHECKSUM_FILE = '/root/installed.sha256';
 
 /** Returns the name of the member's `tiny` guest, which boots immediately. */
 export const getTinyVm = ({ name }: Member): string => name.replace('quorate', 'tiny');
-export const listVms = ({ members }: StorageCluster): string[] =>
-  [UEFI_VM, ...members.flatMap((member) => [getTinyVm(member), member.writer])].sort();
+export const listVms = ({ members, hasFirmware }: StorageCluster): string[] =>
+  [...(hasFirmware ? [UEFI_VM] : []), ...members.flatMap((member) => [getTinyVm(member), member.writer])].sort();
 
 export const runOnEach = (members: readonly Member[], command: string) =>
   Promise.all(members.map(({ host }) => host.runOrThrow(command, WAIT)));
@@ -33,12 +33,13 @@ export const powerOn = async (host: SystemdHost): Promise<void> => {
 
 const createGuests = async (cluster: StorageCluster): Promise<string> => {
   const { quorate } = cluster.api;
-  await setUpStorage(cluster, `--network ${STORAGE_NETWORK}`);
+  await setUpStorage(cluster, cluster.hasStorageNetwork ? `--network ${STORAGE_NETWORK}` : '');
   await quorate('vm stop tiny --force');
   await quorate('vm delete tiny --yes');
   for (const member of cluster.members)
     await quorate(`vm create ${getTinyVm(member)} ${TINY_OPTIONS} --node ${member.name}`);
-  await quorate(`vm create ${UEFI_VM} --image tiny --memory 128M --network none --firmware uefi --tpm`);
+  if (cluster.hasFirmware)
+    await quorate(`vm create ${UEFI_VM} --image tiny --memory 128M --network none --firmware uefi --tpm`);
   for (const vm of listVms(cluster)) expect(await cluster.api.readVm(vm)).toMatchObject({ spec: { ha: true } });
   await runOnEach(cluster.members, `cat /packages/*.deb | sha256sum > ${CHECKSUM_FILE}`);
   return quorate('vm list');
@@ -98,7 +99,7 @@ export const placeGuests = async (cluster: StorageCluster, focus: Member): Promi
   const place = (vm: string, member: Member) =>
     waitFor(() => placeVm(cluster, vm, member).then(() => true), { ...WAIT, description: `${vm} to migrate` });
   for (const member of cluster.members) for (const vm of [getTinyVm(member), member.writer]) await place(vm, member);
-  await place(UEFI_VM, focus);
+  if (cluster.hasFirmware) await place(UEFI_VM, focus);
   await cluster.waitForWrites();
 };
 

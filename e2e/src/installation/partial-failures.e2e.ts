@@ -5,21 +5,28 @@
  */
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Cause, ListIncidentsOutputSchema } from '@quorate/core/api/incidents';
-import { afterAll, beforeEach, describe, expect, it } from 'vitest';
-import { saveScreenshot } from '../harness/browser';
+import type { Cause } from '@quorate/core/api/incidents';
+import { describe, expect, it } from 'vitest';
 import { runOrThrow } from '../harness/systemd-images';
 import { findLongestGapMs } from './block-writers';
-import { ADMINISTRATOR, openDashboard } from './dashboard';
+import {
+  dropPackets,
+  listAddresses,
+  listIncidents,
+  prepareFault,
+  type Repair,
+  type Roles,
+  type SUBNETS,
+  prepareScreenshot,
+  useFaultCluster,
+  useOtherHosts,
+} from './fault-steps';
 import { listGuestProcesses } from './guest-processes';
-import { findCephLeader, getTinyVm, placeGuests, powerOn, setUpCluster, waitForNodes } from './ha-cluster';
-import { createApi, createStorageCluster, type Member, POLL, type StorageCluster, WAIT } from './storage-cluster';
-import { formatSeconds, TINY_OPTIONS, waitForTinyWrite } from './storage-steps';
-import { INSTALLATION, log, step, usePackages } from './test-hosts';
+import { getTinyVm, powerOn } from './ha-cluster';
+import { createApi, type Member, POLL } from './storage-cluster';
+import { formatSeconds, waitForTinyWrite } from './storage-steps';
+import { INSTALLATION, log, step } from './test-hosts';
 
-type Repair = () => Promise<unknown>;
-/** `victim` leads etcd and Ceph's monitors. The status is read on `witness`. */
-type Roles = { readonly victim: Member; readonly peer: Member; readonly witness: Member };
 type Fault = {
   readonly start: (roles: Roles) => Promise<Repair>;
   /** Null if the fault heals so soon that it may get no incident. */
@@ -29,30 +36,17 @@ type Fault = {
   readonly whileFaulty?: (roles: Roles) => Promise<unknown>;
 };
 
-const SUBNETS = { management: '10.0.0.0/24', storage: '10.1.0.0/24', both: '10.0.0.0/15' };
 /** A fault is held for this long after it has healed, so that flapping would show. */
 const HOLD_MS = 30_000;
 const SHORT_POLL = { ...POLL, timeout: 150_000, interval: 1_000 };
 
-const getPackages = usePackages();
-let cluster: StorageCluster;
-
-const listAddresses = ({ host }: Member): string => `{ ${host.address}, ${host.address.replace('10.0.', '10.1.')} }`;
-
-/** Makes the switch drop the packets of a network that match one of the nftables expressions. */
-const dropPackets = async (network: keyof typeof SUBNETS, matches: readonly string[]): Promise<Repair> => {
-  const nft = (stdin: string) =>
-    runOrThrow(['nsenter', `--net=${cluster.bridgeNamespace}`, 'nft', '-f', '-'], { stdin });
-  const rules = matches.map((match) => `ip saddr ${SUBNETS[network]} ${match} drop`).join('\n');
-  await nft(`table bridge faults {\nchain forward {\ntype filter hook forward priority 0\n${rules}\n}\n}\n`);
-  return () => nft('flush ruleset');
-};
+const getCluster = useFaultCluster({ hasStorageNetwork: true, hasFirmware: true });
 
 const onLink = (network: keyof typeof SUBNETS, { condition = '', isOneWay = false } = {}): Fault => ({
   start: ({ victim, peer }) => {
     const match = (from: Member, to: Member) =>
       `ip saddr ${listAddresses(from)} ip daddr ${listAddresses(to)} ${condition}`;
-    return dropPackets(network, [match(victim, peer), ...(isOneWay ? [] : [match(peer, victim)])]);
+    return dropPackets(getCluster(), network, [match(victim, peer), ...(isOneWay ? [] : [match(peer, victim)])]);
   },
   getCause: ({ victim, peer }) => ({ kind: 'link', name: [victim.name, peer.name].sort().join(' and ') }),
 });
@@ -60,6 +54,7 @@ const onLink = (network: keyof typeof SUBNETS, { condition = '', isOneWay = fals
 const onStoragePort = (condition: string): Fault => ({
   start: ({ victim }) =>
     dropPackets(
+      getCluster(),
       'storage',
       ['saddr', 'daddr'].map((end) => `ip ${end} ${listAddresses(victim)} ${condition}`),
     ),
@@ -94,16 +89,6 @@ const freezeDaemons: Fault['start'] = async ({ victim }) => {
   return () => victim.host.run('pkill -CONT --exact "ceph-(osd|mon|mgr)"');
 };
 
-const useOtherHosts = async ({ peer, witness }: Roles): Promise<void> => {
-  const { quorate } = createApi(witness.host);
-  const name = `during-${Date.now() % 100_000}`;
-  await quorate(`vm create ${name} ${TINY_OPTIONS} --node ${peer.name}`);
-  await quorate(`vm snapshot create ${name} first`);
-  await quorate(`backup create ${name}`);
-  await quorate(`vm stop ${name} --force`);
-  await quorate(`vm delete ${name} --yes`);
-};
-
 /** The storage needs five minutes to accept a port again. A link comes last, because only the next test waits for it. */
 const LINK_FAULTS: Record<string, Fault> = {
   'a host without its storage link': onStoragePort(''),
@@ -128,7 +113,7 @@ const HOST_FAULTS: Record<string, Fault> = {
     start: throttleDisk,
     getCause: ({ victim }) => ({ kind: 'disk', name: `${victim.disk} on ${victim.name}` }),
   },
-  'frozen Ceph daemons': { start: freezeDaemons, getCause: null, whileFaulty: () => cluster.waitUntilHealthy() },
+  'frozen Ceph daemons': { start: freezeDaemons, getCause: null, whileFaulty: () => getCluster().waitUntilHealthy() },
   'a dead host': {
     start: async ({ victim: { host } }) => {
       await host.setPartitioned(true).then(host.powerCut);
@@ -142,25 +127,11 @@ const HOST_FAULTS: Record<string, Fault> = {
 const PART = process.env['TEST_FAULTS_PART'];
 const FAULTS = { ...(PART !== 'hosts' && LINK_FAULTS), ...(PART !== 'links' && HOST_FAULTS) };
 
-const prepare = async (): Promise<Roles> => {
-  await waitForNodes(cluster);
-  // The bypass of the previous test ends after five minutes.
-  await expect.poll(async () => (await cluster.api.readCluster()).incidents, POLL).toEqual([]);
-  await cluster.waitUntilHealthy();
-  const victim = await findCephLeader(cluster);
-  const [peer, witness] = cluster.members.filter((member) => member !== victim) as [Member, Member];
-  await placeGuests(cluster, witness);
-  await cluster.api.quorate(`cluster leader --transfer ${victim.name} --yes`);
-  return { victim, peer, witness };
-};
-
-const listIncidentIds = async (): Promise<string[]> =>
-  ListIncidentsOutputSchema.parse(await cluster.api.query('incidents.list')).incidents.map(({ id }) => id);
-
 /** Injects and repairs a fault. Adds the IDs of the incidents that were shown to `shownIds`. */
 const survive = async (title: string, roles: Roles, shownIds: Set<string>): Promise<string> => {
   const { start, getCause, failsOver = false, whileFaulty } = FAULTS[title] as Fault;
   const { victim, peer, witness } = roles;
+  const cluster = getCluster();
   const api = createApi(witness.host);
   const undisturbed = (failsOver ? [peer, witness] : cluster.members).map(({ host }) => host);
   const processes = listGuestProcesses(undisturbed);
@@ -186,11 +157,7 @@ const survive = async (title: string, roles: Roles, shownIds: Set<string>): Prom
     await cluster.waitForWrites();
     log(JSON.stringify((await api.readCluster()).incidents, null, 2));
     if (getCause !== null) expect(await listCauses()).toEqual([getCause(roles)]);
-    if (process.env['QUORATE_PICTURES'] === '1') {
-      const page = await openDashboard(witness.host, `https://${witness.host.address}:8080/`);
-      await page.getByRole('table', { name: 'Hosts' }).waitFor();
-      await saveScreenshot(page, `partial-failure-${title.replaceAll(' ', '-')}`);
-    }
+    await prepareScreenshot(witness).then((save) => save(`partial-failure-${title}`));
     expect(listGuestProcesses(undisturbed)).toEqual(expect.arrayContaining(processes));
     const describeGaps = (fromMs: number) =>
       [victim, peer, witness].map(({ writer }) => formatSeconds(findLongestGapMs(cluster.writes.list(writer), fromMs)));
@@ -201,24 +168,11 @@ const survive = async (title: string, roles: Roles, shownIds: Set<string>): Prom
 };
 
 describe('partial failures on replicated storage', INSTALLATION, () => {
-  let setUp: Promise<void> | undefined;
-  const createCluster = async (): Promise<void> => {
-    const options = { hasBlankHost: false, hasStorageNetwork: true, hasFirmware: true, hasSystemDisks: true };
-    cluster = await createStorageCluster(getPackages(), { ...options, name: process.env['TEST_HOSTS'] });
-    await setUpCluster(cluster, getPackages());
-    // Reused hosts have their administrator already.
-    await cluster.members[0].host.run(`echo '${ADMINISTRATOR.password}' | quorated init --user admin --password-stdin`);
-  };
-  // Unlike `beforeAll`, this hook does not run if `usePackages` skips the tests.
-  beforeEach(() => {
-    setUp ??= createCluster();
-    return setUp;
-  }, INSTALLATION.timeout);
-  afterAll(() => (process.env['TEST_KEEP_HOSTS'] === '1' ? cluster?.writes.close() : cluster?.close()), WAIT.timeoutMs);
-
   for (const [title, { getCause }] of Object.entries(FAULTS))
     it(`survives ${title}`, async () => {
-      const roles = await prepare();
+      const cluster = getCluster();
+      const roles = await prepareFault(cluster);
+      const listIncidentIds = async () => (await listIncidents(roles.witness)).map(({ id }) => id);
       const earlierIds = await listIncidentIds();
       const shownIds = new Set<string>();
       await step(title, () => survive(title, roles, shownIds));

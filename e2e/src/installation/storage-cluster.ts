@@ -131,6 +131,8 @@ export const createStorageCluster = async (
     members,
     bridgeNamespace,
     isReused,
+    hasStorageNetwork: options.hasStorageNetwork === true,
+    hasFirmware: options.hasFirmware === true,
     blank: hosts[3] as SystemdHost,
     /** The API of the first member, whose host is never replaced. */
     api,

@@ -86,6 +86,7 @@ const installation = { ...aloneDrill, needs: [...cluster, 'podman'] };
 const installedStorage = { ...installation, pattern: named('installation', ['replicated-storage']) };
 const installedHa = { ...installation, pattern: named('installation', ['high-availability']) };
 const installedFaults = { ...installation, pattern: named('installation', ['partial-failures']) };
+const installedOutages = { ...installation, pattern: named('installation', ['outages']) };
 /** Load cannot fail a simulation, so it takes the CPU time that real clusters leave while they wait. */
 const besideSim = { runsWith: 'sim', needsPriority: true };
 const story = { ...drill, name: 'stories', pattern: named('drills', stories) };
@@ -154,6 +155,8 @@ export const testClasses = [
   { ...installedHa, name: 'installation-ha-failovers', isVariant: true, env: { TEST_HA_PART: 'failovers' } },
   { ...installedFaults, name: 'installation-faulty-links', env: { TEST_FAULTS_PART: 'links' } },
   { ...installedFaults, name: 'installation-faulty-hosts', isVariant: true, env: { TEST_FAULTS_PART: 'hosts' } },
+  { ...installedOutages, name: 'installation-outages-one-network', env: { TEST_NETWORKS: '1' } },
+  { ...installedOutages, name: 'installation-outages-two-networks', isVariant: true, env: { TEST_NETWORKS: '2' } },
   { ...int, ...variant, name: 'int-extended', repeats: 'int', contains: hasExtendedTests },
   { ...pages, suite: 'release', isVariant: true, name: 'pages-extended' },
   { ...story, ...variant, name: 'stories-extended', contains: hasExtendedTests },
@@ -208,7 +211,7 @@ const filesByNeed = {
   actionlint: /workflows\.e2e/,
   promtool: /promtool\.int/,
   seaweedFs: /object-lock\.e2e/,
-  chromium: /installation\/(host-updates|partial-failures)|release\/installer/,
+  chromium: /installation\/(host-updates|partial-failures|outages)|release\/installer/,
   iso: /release\/installer/,
   podman: /release\/installer-journey/,
   docker: /installation\/compose/,
