@@ -1,6 +1,11 @@
 import { createConnection, createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { listConnectionsTo, listProcessConnections, parseConnections } from './open-connections';
+import {
+  listConnectionsTo,
+  listProcessConnections,
+  parseConnections,
+  parseWaitingConnections,
+} from './open-connections';
 
 const TCP = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
    0: 0B00007F:094C 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 1 1
@@ -9,6 +14,18 @@ const TCP = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when 
    3: 0B00007F:094C 0100007F:C352 06 00000000:00000000 00:00000000 00000000     0        0 4 1`;
 const TCP6 = `   0: 00000000000000000000000001000000:094C 0000000000000000FFFF00000A00000A:C350 01 0:0 0:0 0 0 0 1
    1: 00000000000000000000000001000000:094C B80D0120000000000000000001000000:C351 01 0:0 0:0 0 0 0 1`;
+
+it('finds the connections and attempts that are in backoff', () => {
+  const table = `${TCP}
+   4: 0A00000A:C350 0B00000A:0CE4 01 00000040:00000000 01:00000F3C 0000000A     0        0 5 2
+   5: 0A00000A:C351 0B00000A:1A90 02 00000001:00000000 01:00000064 00000002     0        0 6 2
+   6: 0A00000A:C352 0B00000A:1A90 01 00000040:00000000 04:00000F3C 00000000     0        9 7 2
+   7: 0A00000A:C353 0B00000A:1A90 01 00000040:00000000 01:00000014 00000001     0        0 8 2
+   8: 0A00000A:C354 0B00000A:1A90 04 00000040:00000000 01:00000F3C 00000007     0        0 0 2`;
+  const waiting = parseWaitingConnections(table);
+  expect(waiting.map(({ local }) => local.port)).toEqual([50_000, 50_001, 50_002]);
+  expect(waiting[0]?.remote).toEqual({ address: '10.0.0.11', port: 3300 });
+});
 
 describe('connections to a port', () => {
   it('include only established IPv4 and IPv6 connections, with their remote addresses', () => {

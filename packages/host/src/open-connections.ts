@@ -1,4 +1,4 @@
-// Lists established TCP connections by reading the Linux kernel's tables in /proc.
+// Lists TCP connections by reading the Linux kernel's tables in /proc.
 
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { isIP } from 'node:net';
@@ -16,8 +16,12 @@ export type TcpConnection = {
   /** The time until the kernel sends unacknowledged data again, or 0 if no data is waiting. */
   readonly retransmitInMs: number;
 };
+export type ConnectionEnds = Pick<TcpConnection, 'local' | 'remote'>;
 
 const ESTABLISHED = '01';
+const SYN_SENT = '02';
+/** After this many attempts without an answer, the delay of the next one starts to matter. */
+const BACKOFF_ATTEMPTS = 2;
 const TIMER_FIELD = 5;
 /** The retransmission timer, and the probe timer, which replaces it if this host's own firewall drops the data. */
 const RESEND_TIMERS = ['01', '04'];
@@ -43,6 +47,19 @@ export const listProcessConnections = async (pid: number): Promise<readonly TcpC
 /** Returns all established connections in this network namespace. */
 export const listConnections = async () => (await readTables()).flatMap(parseTable);
 
+/** Returns the IPv4 connections and connection attempts in this network namespace that are in TCP's backoff. */
+export const listWaitingConnections = async (): Promise<ConnectionEnds[]> =>
+  parseWaitingConnections(await readFile('/proc/self/net/tcp', 'utf8'));
+
+/** The seventh column counts retransmissions. The ninth counts the probes of a socket that could not send at all. */
+export const parseWaitingConnections = (table: string): ConnectionEnds[] =>
+  table.split('\n').flatMap((line) => {
+    const [, local = '', remote = '', state, , , retransmissions = '', , probes] = line.trim().split(/\s+/);
+    const attempts = Number.parseInt(retransmissions, 16) + Number(probes);
+    const isWaiting = (state === ESTABLISHED || state === SYN_SENT) && attempts >= BACKOFF_ATTEMPTS;
+    return isWaiting ? { local: parseEnd(local), remote: parseEnd(remote) } : [];
+  });
+
 const readTables = (): Promise<string[]> =>
   Promise.all(['/proc/self/net/tcp', '/proc/self/net/tcp6'].map((file) => readFile(file, 'utf8').catch(() => '')));
 
@@ -66,15 +83,18 @@ const parseTable = (table: string): TcpConnection[] =>
     const [timer = '', ticks = ''] = String(fields[TIMER_FIELD]).split(':');
     return [
       {
-        local: { address: parseProcAddress(local), port: parseProcPort(local) },
-        remote: { address: parseProcAddress(remote), port: parseProcPort(remote) },
+        local: parseEnd(local),
+        remote: parseEnd(remote),
         inode: String(fields[INODE_FIELD]),
         retransmitInMs: RESEND_TIMERS.includes(timer) ? Number.parseInt(ticks, 16) * MS_PER_TICK : 0,
       },
     ];
   });
 
-const parseProcPort = (field: string): number => Number.parseInt(field.split(':')[1] ?? '', 16);
+const parseEnd = (field: string): OpenConnection => ({
+  address: parseProcAddress(field),
+  port: Number.parseInt(field.split(':')[1] ?? '', 16),
+});
 
 /** The first 12 bytes of an IPv4-mapped IPv6 address (RFC 4291, section 2.5.5.2). */
 const IPV4_MAPPED_PREFIX = Buffer.from('00000000000000000000ffff', 'hex');

@@ -34,7 +34,7 @@ export type Packet = Buffer | { readonly message: unknown; readonly isLarge?: bo
 export type TcpAddress = { readonly address: string; readonly port: number };
 
 /** The limits of Linux's retransmission timeout, and the time after which the default `tcp_retries2` gives up. */
-const RETRANSMIT = { minMs: 200, maxMs: 120_000, giveUpMs: 924_000 };
+export const RETRANSMIT = { minMs: 200, maxMs: 120_000, giveUpMs: 924_000 };
 /** Node.js sends ten keep-alive probes, one per second. */
 const NODE_KEEP_ALIVE = { probes: 10, everyMs: 1_000 };
 

@@ -73,7 +73,7 @@ export const CephStateSchema = z.object({
   /** The hosts whose OSDs Ceph keeps waiting for while they are down (`noout`). */
   maintenanceHosts: z.array(HostTextSchema).max(MAX_OSDS),
   bypass: BypassSchema.nullable(),
-  /** False for a cluster that version 0.5.0 has set up, until the change `tune`. */
+  /** False for a cluster with the settings of an earlier version, until the change `tune`. */
   isTuned: z.boolean(),
   /** Null until `createPool` has finished. `storedBytes` counts one copy, and is null if no manager runs. */
   pool: z

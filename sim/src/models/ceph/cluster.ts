@@ -10,6 +10,7 @@ import type { Host, Process } from '../../kernel/host';
 import { canConnect, getPathQuality } from '../../kernel/network';
 import { schedule, world } from '../../kernel/world';
 import { note } from '../../timeline';
+import { isLinked } from './connections';
 
 /** `storeId` identifies the monitor's database, because a removed monitor never joins again with the same one. */
 export type Monitor = { readonly name: string; readonly address: string; readonly storeId: string };
@@ -147,7 +148,10 @@ export class CephCluster {
     const acting = this.copies[hash % this.copies.length]?.filter(({ isUp }) => isUp) ?? [];
     const primary = (acting.find(({ primaryAffinity }) => primaryAffinity > 0) ?? acting[0])?.process;
     const responds = ({ process }: Osd): boolean =>
-      isRunning(process) && primary !== undefined && carriesData(primary.host, process.host);
+      isRunning(process) &&
+      primary !== undefined &&
+      isLinked(primary.host, process.host) &&
+      carriesData(primary.host, process.host);
     return {
       primary,
       isActive: acting.length >= MIN_SIZE && world.nowMs >= this.#peeredAtMs && acting.every(responds),
@@ -220,7 +224,7 @@ export class CephCluster {
       const from = this.#findHost(leader);
       return this.monitors.filter((monitor) => {
         const to = this.#findHost(monitor);
-        return from !== undefined && to !== undefined && canConnect(from, to, 'storage');
+        return from !== undefined && to !== undefined && isLinked(from, to);
       });
     };
     const [leader] = this.monitors.toSorted((a, b) => listPeers(b).length - listPeers(a).length);

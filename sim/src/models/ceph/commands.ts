@@ -56,10 +56,9 @@ const readUsage: Handler = ({ pool, copies, osds }) => {
 };
 
 const READS: Readonly<Record<string, Handler>> = {
-  quorum_status: ({ monitors, quorum, strategy }) => ({
+  quorum_status: ({ monitors, quorum }) => ({
     quorum_names: quorum.map(({ name }) => name),
     monmap: {
-      election_strategy: strategy === 'classic' ? 1 : 3,
       mons: monitors.map(({ name, address }) => ({ name, addr: `${address}:3300/0` })),
     },
   }),
@@ -84,6 +83,7 @@ const READS: Readonly<Record<string, Handler>> = {
   'osd crush dump': () => ({ rules: [], buckets: [] }),
   'osd metadata': ({ osds }) =>
     osds.map(({ id, location }) => ({ id, ceph_version_short: location === undefined ? undefined : CEPH_VERSION })),
+  'config dump': () => [],
   'config-key dump': ({ keys }, { key }) => Object.fromEntries([...keys].filter(([name]) => name.startsWith(key))),
   status: (ceph) => ({
     health: { checks: {} },

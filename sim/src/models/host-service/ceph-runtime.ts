@@ -1,6 +1,7 @@
 /** Gives the host service's Ceph code three spare disks, and runs its daemons as services. It has no packet filter. */
 import { AppError } from '@quorate/core/errors/app-error';
 import type { Disk } from '@quorate/core/hosts/disks';
+import { CEPH_PORTS } from '@quorate/core/storage/ceph';
 import type { CephPlatform } from '@quorate/host/service/ceph/local';
 import { changedError } from '@quorate/host/service/disks/erase';
 import { CEPH_DIR, readOsdLabel } from '@quorate/host/service/disks/osd-disks';
@@ -8,6 +9,7 @@ import { Service } from '../../cluster/service';
 import type { Host } from '../../kernel/host';
 import { findProgram } from '../../node/child-process';
 import { CEPH_VERSION, DISK_BYTES } from '../ceph/cluster';
+import { closeConnections, listAwaitedHosts } from '../ceph/connections';
 import type { Apt } from './apt';
 import type { Systemd } from './systemd';
 
@@ -26,6 +28,8 @@ const describeDisk = async (id: string): Promise<Disk> => {
     smart: { status: 'unknown', reasons: [], ...NO_SMART },
   };
 };
+
+const toEnd = ({ storageAddress }: Host) => ({ address: storageAddress, port: CEPH_PORTS.monitor });
 
 /** Describes the spare disks of the current host. */
 export const listDisks = (): Promise<Disk[]> => Promise.all(DISK_IDS.map(describeDisk));
@@ -61,6 +65,12 @@ export const createCephRuntime = (host: Host, { services }: Systemd, apt: Apt): 
     },
     disable: async ({ name }) => services.get(name)?.stop(),
     filter: async () => undefined,
+    listWaitingConnections: async () =>
+      listAwaitedHosts(host).map((peer) => ({ local: toEnd(host), remote: toEnd(peer) })),
+    closeConnections: async (connections) => {
+      for (const peer of listAwaitedHosts(host))
+        if (connections.some(({ remote }) => remote.address === peer.storageAddress)) closeConnections(host, peer);
+    },
     findDisk: describeDisk,
     withErasedDisk: async ({ id, fingerprint }, { beforeErase, use }) => {
       const disk = await describeDisk(id);

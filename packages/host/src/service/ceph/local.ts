@@ -4,10 +4,11 @@ import { join } from 'node:path';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { DeviceReservation } from '@quorate/core/hosts/devices';
 import type { DiskSelection } from '@quorate/core/hosts/disks';
-import { CEPH_MONITOR_PORT, type CephPreflight, MoveStateSchema } from '@quorate/core/storage/ceph';
+import { CEPH_MONITOR_PORT, CEPH_PORTS, type CephPreflight, MoveStateSchema } from '@quorate/core/storage/ceph';
 import { MONITOR_MEMORY_BYTES } from '@quorate/core/storage/memory';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import * as z from 'zod';
+import type { ConnectionEnds } from '../../open-connections';
 import type { RadosClient } from '../../rados/client';
 
 // @stored host/ceph/member.json
@@ -50,6 +51,10 @@ export type CephPlatform = {
   readonly disable: (daemon: Daemon) => Promise<void>;
   /** Lets only the member's peers reach Ceph's ports. Null removes the filter. */
   readonly filter: (member: FilterRules | null) => Promise<void>;
+  /** Lists the TCP connections from or to one of Ceph's ports that are in backoff. */
+  readonly listWaitingConnections: () => Promise<readonly ConnectionEnds[]>;
+  /** Resets connections, whichever process has them. */
+  readonly closeConnections: (connections: readonly ConnectionEnds[]) => Promise<void>;
   /** Throws `NOT_FOUND`. */
   readonly findDisk: (id: string) => Promise<OsdDisk>;
   /** Checks and erases a disk like `withErasedDisks`, and throws the same errors. */
@@ -68,6 +73,8 @@ export const getAdminKeyringPath = ({ dir }: CephPlatform): string => join(dir, 
 export const getMemberPath = ({ dir }: CephPlatform): string => join(dir, 'member.json');
 export const getOsdSocketPath = ({ dir }: CephPlatform, uuid: string): string => join(dir, `osd-${uuid}`, 'admin.sock');
 export const toMonitorAddress = (address: string): string => `[v2:${address}:${CEPH_MONITOR_PORT}]`;
+export const isCephPort = (port: number): boolean =>
+  port === CEPH_PORTS.monitor || (port >= CEPH_PORTS.first && port <= CEPH_PORTS.last);
 /** The prefix keeps a host from taking the name of another CRUSH bucket, such as `default`. */
 export const BUCKET_PREFIX = 'host-';
 export const renderKeyring = (entity: string, key: string): string => `[${entity}]\n\tkey = ${key}\n`;

@@ -148,6 +148,8 @@ const createRuntime = ({ dir, address, hasOnlyAddress }: Options, diskIds: reado
       addresses: [{ address, prefixLength: 8, speedMbps: null }],
     }),
     filter: async () => undefined,
+    listWaitingConnections: async () => [],
+    closeConnections: async () => undefined,
     findDisk,
     withErasedDisk: async ({ id, fingerprint }, { beforeErase, use }) => {
       const disk = await findDisk(id);

@@ -1,7 +1,7 @@
 /** The host service's operations on the Ceph cluster of the replicated storage. See DESIGN.md. */
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { AppError } from '@quorate/core/errors/app-error';
-import { CEPH_PORTS, type CephCallInput, type CephMembership, type cephCalls } from '@quorate/core/storage/ceph';
+import type { CephCallInput, CephMembership, cephCalls } from '@quorate/core/storage/ceph';
 import { getReservedMemory } from '@quorate/core/storage/memory';
 import { removeFile, writeFileAtomic } from '@quorate/kit/atomic-file';
 import { createMutex, shareNextRun } from '@quorate/kit/mutex';
@@ -20,6 +20,7 @@ import {
   getAdminKeyringPath,
   getConfigPath,
   getMemberPath,
+  isCephPort,
   type Member,
   readMember,
   renderKeyring,
@@ -29,6 +30,7 @@ import {
 import { addMonitor, deleteMonitor, deleteRemovedMonitor, foundCluster } from './monitor';
 import { isStranded, moveMember, readStoredMap } from './move';
 import { createOsd, deleteRemovedOsds } from './osds';
+import { startReconnects } from './reconnect';
 import { restartDaemon, startDiskWatch, startWatchdog } from './restarts';
 import { createStateReader, requireNoQuorum } from './state';
 
@@ -45,6 +47,7 @@ export const createCeph = (platform: CephPlatform, context: Pick<HostContext, 'l
   const observe = async (): Promise<CephMembership | null> => describeMembership(runtime, await readMember(runtime));
   const takeRestarts = startWatchdog(runtime, context);
   startDiskWatch(runtime, context);
+  startReconnects(runtime, context);
   // After an upgrade, each daemon must find this version's settings at its next start.
   ownChanges(async () => readMember(runtime).then((member) => member && saveMember(runtime, member)), signal).catch(
     (err: unknown) => context.logger.warn({ err }, "failed to update Ceph's configuration"),
@@ -142,8 +145,6 @@ const joinCluster = async (runtime: CephRuntime, { adminKey, ...input }: CephCal
 
 /** A restored cluster may not know a node that still runs VMs, so a connected peer stays unless it is revoked. */
 const configure = async (runtime: CephRuntime, member: Member, input: CephCallInput<'configureCeph'>) => {
-  const isCephPort = (port: number) =>
-    port === CEPH_PORTS.monitor || (port >= CEPH_PORTS.first && port <= CEPH_PORTS.last);
   const former = member.peers.filter((address) => !input.peers.includes(address) && !input.revoked?.includes(address));
   const connections =
     former.length === 0 ? [] : (await listConnections()).filter(({ local }) => isCephPort(local.port));

@@ -6,7 +6,7 @@ import { raceAbort, withTimeout } from '@quorate/kit/abort';
 import * as z from 'zod';
 import { type Command, type CommandResult, parseOutput, requireSuccess, runCommands, sendCommands } from './commands';
 import { BUCKET_PREFIX, type CephRuntime } from './local';
-import { CONNECTIVITY_STRATEGY } from './tuning';
+import { TUNING_KEY, TUNING_REVISION } from './tuning';
 
 /** Quorate's own entries in the monitors' key-value store. Both end with the UUID of an OSD. */
 export const DISK_KEY_PREFIX = 'quorate/disks/';
@@ -19,7 +19,7 @@ export type StoredDisk = z.infer<typeof StoredDiskSchema>;
 
 const QuorumSchema = z.object({
   quorum_names: z.array(z.string()),
-  monmap: z.object({ election_strategy: z.number(), mons: z.array(z.object({ name: z.string(), addr: z.string() })) }),
+  monmap: z.object({ mons: z.array(z.object({ name: z.string(), addr: z.string() })) }),
 });
 const OsdMapSchema = z.object({
   fsid: z.string(),
@@ -298,7 +298,7 @@ const toState = ({ quorum, map, keys, status, poolUsage, versions, manager }: Ou
       bucket.startsWith(BUCKET_PREFIX) && flags.includes('noout') ? [bucket.slice(BUCKET_PREFIX.length)] : [],
     ),
     bypass: toBypass(keys),
-    isTuned: parseOutput(QuorumSchema, quorum).monmap.election_strategy === CONNECTIVITY_STRATEGY,
+    isTuned: Number(parseOutput(z.record(z.string(), z.string()), keys)[TUNING_KEY]) >= TUNING_REVISION,
     pool: pool
       ? {
           copies: pool.size,

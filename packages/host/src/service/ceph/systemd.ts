@@ -7,13 +7,14 @@ import { dirname, join } from 'node:path';
 import type { HostLink } from '@quorate/core/hosts/network/report';
 import { CEPH_PORTS, type CephPreflight } from '@quorate/core/storage/ceph';
 import { pathExists, removeFile } from '@quorate/kit/atomic-file';
+import { listWaitingConnections } from '../../open-connections';
 import { listBlockDisks } from '../disks/block-devices';
 import { findDisk } from '../disks/erase';
 import { CEPH_DIR } from '../disks/osd-disks';
 import { hasProgram, run } from '../disks/programs';
 import type { Disks } from '../disks/service';
 import { CEPH_PACKAGES } from '../updates';
-import { type CephPlatform, type Daemon, type FilterRules, writeIfChanged } from './local';
+import { type CephPlatform, type Daemon, type FilterRules, isCephPort, writeIfChanged } from './local';
 
 const UNIT_DIR = '/etc/systemd/system';
 /** The units of VMs are ordered after this target, so they stop first. */
@@ -164,6 +165,14 @@ const filter: CephPlatform['filter'] = async (member) => {
   if (await writeIfChanged(FIREWALL_DROP_IN_FILE, FIREWALL_DROP_IN)) await run('systemctl', ['daemon-reload']);
 };
 
+/** Has no effect on a kernel without `CONFIG_INET_DIAG_DESTROY`. */
+const closeConnections: CephPlatform['closeConnections'] = async (connections) => {
+  const filters = connections.map(
+    ({ local, remote }) => `( src ${local.address}:${local.port} and dst ${remote.address}:${remote.port} )`,
+  );
+  await run('ss', ['--kill', '--tcp', '--numeric', '--filter', '-'], { input: filters.join(' or\n') });
+};
+
 type Deps = Pick<Disks, 'eraseDisk'> & { readonly listLinks: () => Promise<readonly HostLink[]> };
 
 export const createSystemdRuntime = ({ eraseDisk, listLinks }: Deps): CephPlatform => {
@@ -180,6 +189,9 @@ export const createSystemdRuntime = ({ eraseDisk, listLinks }: Deps): CephPlatfo
     enable,
     disable: (daemon) => removeUnit(getUnitName(daemon)),
     filter,
+    listWaitingConnections: async () =>
+      (await listWaitingConnections()).filter(({ local, remote }) => isCephPort(local.port) || isCephPort(remote.port)),
+    closeConnections,
     findDisk: async (id) => toOsdDisk(findDisk(await listBlockDisks(), id)),
     withErasedDisk: (selection, { beforeErase, use }, reserved) =>
       eraseDisk(

@@ -1,5 +1,6 @@
 /** The settings with which Ceph gets over a silent host or a broken link sooner than by default. */
-import { runCommands } from './commands';
+import * as z from 'zod';
+import { parseOutput, runCommands } from './commands';
 import type { CephRuntime } from './local';
 
 /**
@@ -24,20 +25,37 @@ export const TIMER_SECONDS = {
   // A client whose only request waits for the silent host asks for a new map after 10 to 15 seconds by default.
   objecter_timeout: 3,
   objecter_tick_interval: 1,
+  // During an outage, the delay between two attempts to connect grows to 15 seconds by default.
+  ms_max_backoff: 1,
 };
 
-/** The number of the strategy `connectivity` in the monitors' map. */
-export const CONNECTIVITY_STRATEGY = 3;
+const SETTINGS = {
+  ...TIMER_SECONDS,
+  // By default, the interval of the search for a monitor grows tenfold during an outage.
+  mon_client_hunt_interval_max_multiple: 3,
+  // Each network outage can mark all OSDs as down. By default, they would exit at the sixth one within ten minutes.
+  osd_max_markdown_count: 100,
+};
+
+/** The monitors store the revision of the settings under this key. Raise it to give existing clusters new settings. */
+export const TUNING_KEY = 'quorate/tuning';
+export const TUNING_REVISION = 1;
+
+const ConfigSchema = z.array(z.object({ section: z.string(), name: z.string() }));
 
 /**
- * With classic elections, the monitors at the ends of a broken link would depose each other forever. The strategy is set
- * last, because it shows that the cluster has all settings. Throws the errors of `runCommands`.
+ * Adds the settings that the cluster lacks, so an administrator's values stay. With classic elections, the monitors at
+ * the ends of a broken link would depose each other forever. The revision is set last, because it shows that the cluster
+ * has all settings. Throws the errors of `runCommands`.
  */
 export const tune = async (runtime: CephRuntime): Promise<void> => {
-  const timers = Object.entries(TIMER_SECONDS);
+  const [output] = await runCommands(runtime, { prefix: 'config dump' });
+  const existing = parseOutput(ConfigSchema, output).flatMap(({ section, name }) => (section === 'global' ? name : []));
+  const missing = Object.entries(SETTINGS).filter(([name]) => !existing.includes(name));
   await runCommands(
     runtime,
-    ...timers.map(([name, value]) => ({ prefix: 'config set', who: 'global', name, value: `${value}` })),
+    ...missing.map(([name, value]) => ({ prefix: 'config set', who: 'global', name, value: `${value}` })),
+    { prefix: 'mon set election_strategy', strategy: 'connectivity' },
   );
-  await runCommands(runtime, { prefix: 'mon set election_strategy', strategy: 'connectivity' });
+  await runCommands(runtime, { prefix: 'config-key set', key: TUNING_KEY, val: `${TUNING_REVISION}` });
 };
