@@ -1,7 +1,5 @@
 /** The cluster, the faults and the steps that the drills `partial-failures` and `outages` share. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ListIncidentsOutputSchema } from '@quorate/core/api/incidents';
-import { SETTLE_MS } from '@quorate/core/incidents/record';
 import { afterAll, beforeEach, expect } from 'vitest';
 import { saveScreenshot } from '../harness/browser';
 import type { HostsOptions } from '../harness/systemd-hosts';
@@ -46,8 +44,6 @@ export const prepareFault = async (cluster: StorageCluster): Promise<Roles> => {
   await waitForNodes(cluster);
   // The bypass of the previous test ends after five minutes.
   await expect.poll(async () => (await cluster.api.readCluster()).incidents, POLL).toEqual([]);
-  // A fault that follows sooner would continue the previous incident.
-  await sleep(SETTLE_MS);
   await cluster.waitUntilHealthy();
   const victim = await findCephLeader(cluster);
   const [peer, witness] = cluster.members.filter((member) => member !== victim) as [Member, Member];

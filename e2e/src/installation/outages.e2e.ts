@@ -5,7 +5,6 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cause } from '@quorate/core/api/incidents';
-import { SETTLE_MS } from '@quorate/core/incidents/record';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Network } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';
@@ -306,9 +305,6 @@ const waitForRecovery = async (member: Member): Promise<void> => {
 };
 
 const expectIncident = async ({ witness }: Roles, earlierIds: readonly string[], expected: Outcome['incident']) => {
-  await waitForRecovery(witness);
-  // A symptom that follows the repair would open another incident by then.
-  await sleep(SETTLE_MS);
   await waitForRecovery(witness);
   const incidents = (await listIncidents(witness)).filter(({ id }) => !earlierIds.includes(id));
   for (const { id } of incidents) log(await createApi(witness.host).quorate(`incident show ${id} --json`));
