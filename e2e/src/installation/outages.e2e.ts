@@ -13,8 +13,8 @@ import {
   dropPackets,
   listIncidents,
   prepareFault,
-  type Roles,
   prepareScreenshot,
+  type Roles,
   useFaultCluster,
   useOtherHosts,
 } from './fault-steps';

@@ -14,10 +14,10 @@ import {
   listAddresses,
   listIncidents,
   prepareFault,
+  prepareScreenshot,
   type Repair,
   type Roles,
   type SUBNETS,
-  prepareScreenshot,
   useFaultCluster,
   useOtherHosts,
 } from './fault-steps';
