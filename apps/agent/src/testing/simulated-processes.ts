@@ -14,6 +14,10 @@ export const readProcessStartTime = (): Promise<string> => processStartTime();
 /** A simulated process never exits on its own. */
 export const isProcessAlive = async (): Promise<boolean> => true;
 
+/** A simulated process never freezes, so it needs no signal. */
+export const isProcessStopped = (): boolean => false;
+export const signalProcess = (): boolean => false;
+
 /** Starts no process. The claim service itself powers off a VM at its deadline. */
 export const startWatchdog = async () => SIMULATED_PROCESS;
 
