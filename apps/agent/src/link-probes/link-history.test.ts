@@ -5,6 +5,7 @@ import { addSample, createLinkHistory, getLinkResult, updateFaults } from './lin
 const LOSSES: Record<string, readonly [number, number]> = { '.': [0, 0], x: [10, 2], l: [1, 0], h: [6, 2], L: [0, 2] };
 /** In these samples, the connection to Ceph's port gets no response. */
 const FILTERED = 'th';
+const FEW_UNANSWERED = { sent: 2, received: 0, lost: 2 };
 const SYMBOLS = { ok: '.', down: 'D', loss: 'l', 'large-frames': 'F' };
 
 /** Takes one character per sample for each link, and returns one character with the link's result after each sample. */
@@ -14,7 +15,7 @@ const play = (inputs: readonly string[], { isProbed = true } = {}): string[] => 
     for (const { input, history } of links) {
       const [small = 0, large = 0] = LOSSES[input.charAt(index)] ?? [];
       addSample(history, {
-        small: { sent: 10, received: 10 - small, lost: small },
+        small: input.charAt(index) === 'f' ? FEW_UNANSWERED : { sent: 10, received: 10 - small, lost: small },
         large: { sent: 2, received: 2 - large, lost: large },
         isFiltered: FILTERED.includes(input.charAt(index)),
       });
@@ -37,9 +38,11 @@ describe('the faults of links', () => {
     ['does not call a new link working before its first reply', 'xxxx', '??DD'],
     ['ends an outage after five good samples, and sees no loss in it', '.l.l.lxxxl.l.l.....', '........DDDDD......'],
     ['reports a flapping link from its second outage', '.hxh....hxh....hxh..', '........llllllllllll'],
+    ['sees one outage although ping sends few packets at times', '.xxfxxfxxf.....', '...DDDDDDDDDDD.'],
     ['keeps that fault through long outages', '.xxxx......xxxxxx......', '...DDDDDD..llllllllllll'],
     ['notices returns that are shorter than a sample', '.xxhxxhxxx', '....llllll'],
     ['calls a flapping link down after 30 silent seconds', `.x.${'x'.repeat(16)}`, `...${'l'.repeat(14)}DD`],
+    ['counts samples with few packets as silent', `.x.x${'xxf'.repeat(5)}`, `...${'l'.repeat(14)}DD`],
     ['ends the flapping a minute after the last outage', `.x.x${'.'.repeat(31)}`, `...${'l'.repeat(30)}..`],
     ['calls a link down that passes only pings', '.tttttttt.....', '...DDDDDDDDDD.'],
     ['finds missing large frames', '.LLLLL......', '....FFFFFF..'],

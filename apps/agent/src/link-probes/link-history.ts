@@ -38,10 +38,12 @@ const countLatest = (matches: (sample: Sample) => boolean) => (samples: readonly
 const isLossy = ({ small, large, isNearOutage }: Sample): boolean =>
   !isNearOutage && [small, large].some((it) => it.lost > 0 && it.received > 0);
 const isInterrupted = ({ small }: Sample): boolean => small.sent - small.received >= INTERRUPTION_PACKETS;
-const isSilent = (sample: Sample): boolean => isInterrupted(sample) && sample.small.received === 0;
+const isSilent = ({ small }: Sample): boolean => small.received === 0;
 
 /** Counts the separate outages while one is recent. A return that is shorter than a sample also separates two. */
-const countOutages = (samples: readonly Sample[]): number => {
+const countOutages = (allSamples: readonly Sample[]): number => {
+  // While an address does not resolve, `ping` sends only two packets in some samples. They show no return of the link.
+  const samples = allSamples.filter((sample) => isInterrupted(sample) || !isSilent(sample));
   const countRuns = (matches: (sample: Sample) => boolean): number =>
     samples.map(matches).filter((isMatch, index, all) => isMatch && !all[index + 1]).length;
   return samples.slice(0, 2).some(isInterrupted) ? Math.max(countRuns(isInterrupted), countRuns(isSilent)) : 0;

@@ -56,7 +56,14 @@ describe('findNetworkFaults', () => {
   });
 
   it('names no link while the first two hosts return from an outage of all links', () => {
-    expect(diagnose(['a>bc management+storage down', 'b>ac management+storage down'], { x: DEAD, y: DEAD })).toEqual([]);
+    expect(diagnose(['a>bc management+storage down', 'b>ac management+storage down'], { x: DEAD, y: DEAD })).toEqual(
+      [],
+    );
+  });
+
+  it('names no link while the first two hosts return from repeated outages of all links', () => {
+    const reports = ['ab>ab management+storage loss', 'ab>c management+storage down'];
+    expect(diagnose(reports, { x: DEAD, y: DEAD }).filter((fault) => fault.startsWith('a-b'))).toEqual([]);
   });
 
   it('names the milder fault if the ends of a link differ', () => {

@@ -45,7 +45,7 @@ export const findNetworkFaults = (nodes: readonly ProbingNode[]): NetworkFault[]
       if (fault !== 'down' || isRunningWithout(network, host, maps)) add([host], fault);
     }
     // If both ends were cut off from everything, so was the quorum, and the third host's report can be older than that.
-    for (const { name, host } of links.filter((it) => [it.name, it.host].some(maps.management.getsReplies)))
+    for (const { name, host } of links.filter((it) => [it.name, it.host].some(maps.management.hasSoundLink)))
       add(name < host ? [name, host] : [host, name], findLinkFault(maps[network], name, host));
   }
   return [...faults].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, fault]) => fault);
@@ -97,11 +97,11 @@ const buildLinkMap = (aliveNodes: readonly ProbingNode[], network: LinkNetwork) 
   const isReached = (host: string, suspects: readonly string[] = []): boolean =>
     hosts.some((other) => !['down', 'unknown'].includes(getState(host, other, suspects)));
   const isAlive = (host: string): boolean => results.has(host);
-  const getsReplies = (host: string): boolean => {
+  const hasSoundLink = (host: string): boolean => {
     const seen = [...(results.get(host)?.values() ?? [])];
-    return seen.length === 0 || seen.some((result) => result !== 'down');
+    return seen.length === 0 || seen.includes('ok');
   };
-  return { getState, isAlive, getsReplies, isReached, reachedHosts: hosts.filter((host) => isReached(host)) };
+  return { getState, isAlive, hasSoundLink, isReached, reachedHosts: hosts.filter((host) => isReached(host)) };
 };
 
 const listPingResults = ({ name, probedHosts, linkFaults = [] }: ProbingNode, network: LinkNetwork) => {
