@@ -93,7 +93,7 @@ test.describe('the overview', () => {
     await resetAndGoTo(page, '/incidents');
     const past = page
       .getByRole('table', { name: 'Past incidents' })
-      .getByRole('link', { name: /Quorum is lost|has no quorum/ });
+      .getByRole('link', { name: /The control plane was down/ });
     await past.first().click(WAIT);
     await expect(page.getByRole('list', { name: 'Timeline' })).toContainText('The incident ended');
     await expect(page.getByRole('button', { name: 'Replace host' })).toBeHidden();

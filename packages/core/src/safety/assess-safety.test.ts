@@ -205,7 +205,11 @@ describe('toSafetyVerdict', () => {
   });
 
   it('puts the incidents before everything else', () => {
-    const incidents = [{ severity: 'warning' }, { severity: 'critical' }] as ClusterStatus['incidents'];
+    const incidents = [
+      { severity: 'warning' },
+      { severity: 'critical' },
+      { severity: 'warning', isRecovered: true },
+    ] as ClusterStatus['incidents'];
     const verdict = toSafetyVerdict(
       { ...toStatus(THREE_VOTERS, 'warning'), incidents },
       assess([vm('web', { ha: false })]),

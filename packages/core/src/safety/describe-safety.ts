@@ -68,12 +68,9 @@ export const toSafetyVerdict = (
   }
   if (!quorum.hasQuorum)
     return { level: 'critical', headline: 'The cluster has no quorum', details: NO_QUORUM_DETAILS };
-  if (incidents.length > 0)
-    return {
-      level: getWorst(incidents),
-      headline: count(incidents.length, 'open incident', 'open incidents'),
-      details: [],
-    };
+  const acute = incidents.filter(({ isRecovered }) => !isRecovered);
+  if (acute.length > 0)
+    return { level: getWorst(acute), headline: count(acute.length, 'open incident', 'open incidents'), details: [] };
   const nextVoter = quorum.reachable < quorum.voters ? 'one more voter' : 'a voter';
   const details = [
     ...(report === null ? ['The protection of the VMs is unknown.'] : describeGaps(report)),
