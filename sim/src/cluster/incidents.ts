@@ -78,8 +78,10 @@ export const untilNoIncidents = async ({ replicas }: Cluster, withinMs = 10 * MI
 const ACCURACY_MS = { start: 20 * SECOND, end: 60 * SECOND };
 
 export type ExpectedIncident = {
-  /** Matches the title that the incident has after its end. Null if the fault heals so soon that it may leave none. */
-  readonly title: RegExp | null;
+  /** Matches the title that the incident has after its end. */
+  readonly title: RegExp;
+  /** True if Quorate ends the fault itself, before the repair. */
+  readonly isBrief?: boolean;
   /** How much later than usual the symptoms can begin and end. */
   readonly lateMs?: { readonly start?: number; readonly end?: number };
 };
@@ -92,8 +94,8 @@ export type ExpectedIncident = {
 export const expectOneIncident = async (
   cluster: Cluster,
   { inject, forMs }: { readonly inject: () => (() => unknown) | Promise<() => unknown>; readonly forMs: number },
-  { title, lateMs = {} }: ExpectedIncident,
-): Promise<Incident | undefined> => {
+  { title, isBrief = false, lateMs = {} }: ExpectedIncident,
+): Promise<Incident> => {
   const list = async () => (await cluster.host(0).admin.incidents.list.query()).incidents;
   const earlier = await list();
   const isNew = ({ id }: Incident): boolean => earlier.every((other) => other.id !== id);
@@ -140,12 +142,11 @@ export const expectOneIncident = async (
       `"${text}" has disappeared, and ${story}`,
     );
   const [incident, second] = added;
-  assert.ok(second === undefined && (incident !== undefined || title === null), story);
-  if (incident === undefined) return undefined;
-  assert.match(incident.title, title ?? /./, story);
+  assert.ok(incident !== undefined && second === undefined, story);
+  assert.match(incident.title, title, story);
   const startsLateMs = Date.parse(incident.since) - startMs;
   const endsLateMs = Date.parse(incident.until ?? '') - endMs;
   assert.ok(startsLateMs > -6 * SECOND && startsLateMs <= ACCURACY_MS.start + (lateMs.start ?? 0), story);
-  assert.ok((title === null || endsLateMs > -6 * SECOND) && endsLateMs <= ACCURACY_MS.end + (lateMs.end ?? 0), story);
+  assert.ok((isBrief || endsLateMs > -6 * SECOND) && endsLateMs <= ACCURACY_MS.end + (lateMs.end ?? 0), story);
   return incident;
 };

@@ -7,7 +7,7 @@ import { MINUTE, SECOND, scenario } from '../scenario';
 import { type SingleFaultName, startSingleFaults } from '../workloads/single-faults';
 
 const CASES: readonly (readonly SingleFaultName[])[] = [
-  ['a dead host', 'a pulled cable'],
+  ['a dead host', 'a stopped agent'],
   ['a stopped control plane', 'a power cut of all hosts'],
   ['an outage of all switches', 'a management network that fails four times'],
 ];
@@ -24,5 +24,5 @@ scenario('a single host that was off leaves one incident, with its start, its en
   const incident = await expectOneIncident(cluster, fault, {
     title: /^The control plane was down, because host-0 was off/,
   });
-  assert.match(incident?.effect ?? '', /^For 10 min, the API accepted no changes/);
+  assert.match(incident.effect, /^For 10 min, the API accepted no changes/);
 });

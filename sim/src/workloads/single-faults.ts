@@ -16,7 +16,7 @@ type Roles = { readonly cluster: Cluster; readonly host: Server; readonly other:
 /** In `title`, HOST stands for the name of the host. All guests write again within `writesWithinMs` after the repair. */
 type SingleFault = Omit<ExpectedIncident, 'title'> & {
   readonly inject: (roles: Roles) => (() => unknown) | Promise<() => unknown>;
-  readonly title: string | null;
+  readonly title: string;
   readonly writesWithinMs?: number;
 };
 
@@ -59,7 +59,8 @@ export const SINGLE_FAULTS = {
   },
   'a stopped agent': {
     inject: ({ host }) => faults.stopProcess(host.agent.process ?? assert.fail('the agent runs')),
-    title: null,
+    title: 'A process of Quorate froze on host HOST',
+    isBrief: true,
   },
   'a hung system disk': {
     inject: ({ host }) => faults.hangDisk(host),
@@ -135,7 +136,7 @@ export const startSingleFaults = async ({ hasOtherProblem }: { readonly hasOther
         await Promise.all(guests.map((guest) => untilWrites(guest, writesWithinMs)));
       };
     };
-    const pattern = title === null ? null : new RegExp(`^${title.replace('HOST', host.name)}`);
+    const pattern = new RegExp(`^${title.replace('HOST', host.name)}`);
     return expectOneIncident(cluster, { inject: injectAndCheck, forMs }, { ...expected, title: pattern });
   };
   return { cluster, strike };

@@ -135,15 +135,11 @@ const HostStatus = ({ host }: { readonly host: Host }) => {
   return <StatusLabel tone={tone}>{label}</StatusLabel>;
 };
 
-/** The effects in one line. The host's page names the VMs and links to the fixes. */
+/** The host's page names the VMs and links to the fixes. */
 const Effects = ({ host }: { readonly host: HostFailure }) => {
   const effects = listFailureEffects(host);
   return (
-    <PageLink
-      href={hostPagePath(host.name)}
-      title={effects.map(({ text }) => text).join(', ')}
-      className="block max-w-[40vw] truncate hover:underline max-sm:max-w-none max-sm:whitespace-normal"
-    >
+    <PageLink href={hostPagePath(host.name)} className="block whitespace-normal hover:underline">
       {effects.map(({ level, text }, index) => (
         <span key={text} className={TONE_STYLES[level].text}>
           {index > 0 && ' · '}

@@ -22,6 +22,8 @@ type HostRoles = {
   readonly node: Pick<NodeInfo, 'isAlive' | 'isCordoned' | 'state'> | null;
   /** True if the other nodes reach the host, whose guests may therefore still run. */
   readonly respondsToPings?: boolean;
+  /** True without a quorum, because nothing then updates the node's record. */
+  readonly isNodeOutdated?: boolean;
 };
 
 /** Returns true if the host's replica or node is not responding. */
@@ -41,7 +43,7 @@ export const getHostState = (host: HostRoles): HostState => {
   if (member?.role === 'learner') return 'joining';
   if (hasSilentRole(host)) {
     if (member !== null && toQuorumMember(member).up) return 'agent-down';
-    if (node?.isAlive) return 'control-plane-down';
+    if (node?.isAlive) return host.isNodeOutdated ? 'not-responding' : 'control-plane-down';
     if (hasMaintenance(host)) return 'down-for-maintenance';
     return host.respondsToPings ? 'not-responding' : 'down';
   }

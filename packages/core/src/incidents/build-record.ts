@@ -23,6 +23,9 @@ const EARLY_ACTION_MS = 15_000;
 /** A problem whose incidents have ended twice within this time is expected to return again. */
 const REPEAT_MS = 120_000;
 
+/** Later, an equally good description of a failure is more likely to describe the recovery from it. */
+const REFINE_MS = 10_000;
+
 type Cause = Pick<IncidentRecord, 'scope' | 'summary'>;
 
 export const listLostMembers = ({ members }: PlanView['status'], checks: readonly HealthCheck[]): Member[] =>
@@ -40,7 +43,7 @@ export const buildRecord = (view: PlanView, diagnosis: Diagnosis): IncidentRecor
   const account = describeDiagnosis(diagnosis, { past, published: view.published, nowMs });
   const { description: current, checks } = account;
   const sinceMs = Math.round(findStartMs(view, diagnosis, checks));
-  const cause = chooseCause(known, account, sinceMs);
+  const cause = chooseCause(known, account, { sinceMs, isNew: isWithin(REFINE_MS, before?.openedMs ?? nowMs, nowMs) });
   const hosts = [...new Set([...(before?.scope.hosts ?? []), ...findings.flatMap((finding) => finding.hosts)])].sort();
   const restarts = listNewRestarts(view, diagnosis, sinceMs);
   const actions = listActions(view, diagnosis, { hosts, sinceMs });
@@ -117,16 +120,21 @@ const describeDowntime = (downtime: Downtime): Cause => {
 };
 
 /** Keeps the best diagnosis and the worst effect. A fault that began later cannot be the cause. */
-const chooseCause = (known: Cause | undefined, { description, cause: head, vms }: Account, sinceMs: number): Cause => {
+const chooseCause = (
+  known: Cause | undefined,
+  { description, cause: head, vms }: Account,
+  { sinceMs, isNew }: { readonly sinceMs: number; readonly isNew: boolean },
+): Cause => {
   const next = head && {
     scope: { key: head.key, part: head.part, areas: [], hosts: [], pools: [] },
     summary: { ...description, rank: head.rank, vmCount: vms.length },
   };
   const before = known ?? next;
   if (before === undefined) throw new TypeError('a new incident has a cause');
+  const mayRefine = isNew || !isAboutInfrastructure(before) || head?.key !== before.scope.key;
   const isBetter =
     head !== undefined &&
-    (before.scope.part === undefined || head.rank <= before.summary.rank) &&
+    (before.scope.part === undefined || head.rank < before.summary.rank + Number(mayRefine)) &&
     (head.key === before.scope.key || head.beganMs <= sinceMs + CONTACT_MARGIN_MS);
   const best = isBetter && next ? next : before;
   const { vmCount, effect, severity } = before.summary;

@@ -413,6 +413,14 @@ describe('a cause', () => {
     expect(cluster.history().at(-1)).toBe('108 to null: Host n2 is down.');
   });
 
+  it('is a frozen process, once its restart explains a silent host', () => {
+    const cluster = createCluster();
+    cluster.run(12, { unreachable: ['n2'] });
+    cluster.run(20, { published: { HOST_PROCESS_FROZE: [{ host: 'n2', detail: '' }] } });
+    cluster.run(31);
+    expect(cluster.history()).toEqual(['-3 to 32: A process of Quorate froze on host n2.']);
+  });
+
   it('has one incident for the VMs of a large host', () => {
     const vms = Array.from({ length: 2_000 }, (_, index) => `vm-${index}`);
     expect(createCluster().run(5, deadHost('n2', ...vms))).toHaveLength(1);

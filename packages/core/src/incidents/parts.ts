@@ -135,6 +135,8 @@ const KINDS = {
     identify: ofHost,
     detectionMs: 20_000,
   },
+  /** A frozen process of a host, which was restarted. */
+  process: { affects: ([host]) => onHost(host, 'replica', 'node'), identify: ofHost, detectionMs: 30_000 },
   replica: { affects: () => ['voters'], identify: ofHost },
   /** The agent and the other services of a host that runs VMs. */
   node: { identify: ofHost },

@@ -74,12 +74,11 @@ export const planSteps = (view: PlanView, diagnoses: readonly Diagnosis[]): Inci
 
 const planUpdate = (view: PlanView, diagnosis: Diagnosis): IncidentStep[] => {
   const [before] = diagnosis.incidents;
-  if (before !== undefined && isRecovered(before) && diagnosis.findings.length === 0 && !diagnosis.downtime) {
-    const recoveredAtMs = Math.max(before.sinceMs, ...Object.values(before.parts ?? {}).map((atMs) => atMs ?? 0));
-    return isWithin(getSettleMs(before), recoveredAtMs, view.nowMs) ? [] : [toEnd(view, before, recoveredAtMs)];
-  }
   const step = toStep(view, { before, record: buildRecord(view, diagnosis) });
-  return before !== undefined && toComparable(before) === toComparable(step.record) ? [] : [step];
+  if (before === undefined || toComparable(before) !== toComparable(step.record)) return [step];
+  if (!isRecovered(before)) return [];
+  const recoveredAtMs = Math.max(before.sinceMs, ...Object.values(before.parts ?? {}).map((atMs) => atMs ?? 0));
+  return isWithin(getSettleMs(before), recoveredAtMs, view.nowMs) ? [] : [toEnd(view, before, recoveredAtMs)];
 };
 
 const toEnd = (view: PlanView, before: IncidentRecord, untilMs: number): IncidentStep =>

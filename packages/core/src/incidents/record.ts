@@ -152,13 +152,14 @@ export const describeRestarts = (restarts: IncidentRecord['restarts']): string[]
 
 /** What a replica sees during an outage of the control plane is less certain than what the voters find out afterward. */
 const summarize = ({ summary, downtimes }: IncidentRecord): Description => {
-  if (downtimes === undefined) return summary;
+  const vmEffect = summary.vmCount > 0 ? `At its worst: ${summary.effect}` : null;
+  if (downtimes === undefined) return { ...summary, effect: vmEffect ?? summary.effect };
   const { title, effect } = describeDowntimes(downtimes);
   const isPlanned = summary.code === 'HOST_CLUSTER_SHUTDOWN';
   return {
     ...summary,
     title: isPlanned ? 'The cluster was shut down.' : title,
-    effect: summary.vmCount > 0 ? `${effect} ${summary.effect}` : effect,
+    effect: vmEffect === null ? effect : `${effect} ${vmEffect}`,
   };
 };
 

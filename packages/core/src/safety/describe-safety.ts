@@ -50,7 +50,7 @@ const OUTAGE_REASONS: Partial<Record<OutageReason, string>> = {
 const HARMLESS_OUTAGES: readonly OutageReason[] = ['paused', 'starting'];
 const MAX_NAMES = 5;
 const NO_QUORUM_DETAILS = [
-  'Without quorum, HA VMs are powered off unless their disks are in Ceph. Other VMs keep running.',
+  'Without quorum, VMs in Ceph run only while their hosts reach Ceph. Other VMs keep running, unless they have HA.',
   `To see the VMs of one host, run ${shellCommand('vm list')} as root on that host.`,
 ];
 

@@ -16,7 +16,9 @@ it('sweeps an old incomplete image unless a client has it open, or a crash has l
     listImages: async () => [...images],
     readObject: async (object) => {
       const name = object.slice('rbd_id.'.length);
-      return images.has(name) ? { version: '1', text: name === halfRenamed ? 'web-disk0.raw' : name } : { version: '0', text: '' };
+      return images.has(name)
+        ? { version: '1', text: name === halfRenamed ? 'web-disk0.raw' : name }
+        : { version: '0', text: '' };
     },
     writeObject: async () => false,
     listWatchers: async (name) => (name === uploading ? ['192.0.2.1:0/7'] : []),

@@ -19,10 +19,11 @@ export type Host = {
   readonly node: Node | null;
   /** True if the node is silent, but the other nodes reach its host. */
   readonly respondsToPings?: boolean;
+  readonly isNodeOutdated?: boolean;
 };
 
 /** Joins replicas and nodes by name, in natural order. A replica that has no name yet is listed last, under its ID. */
-export const joinHosts = (members: readonly Member[], nodes: readonly Node[]): Host[] => {
+export const joinHosts = (members: readonly Member[], nodes: readonly Node[], hasQuorum = true): Host[] => {
   const membersByName = new Map(members.map((member) => [memberLabel(member), member]));
   const nodesByName = new Map(nodes.map((node) => [node.metadata.name, node]));
   const isUnnamed = (name: string): number => Number(membersByName.get(name)?.name === '');
@@ -32,7 +33,13 @@ export const joinHosts = (members: readonly Member[], nodes: readonly Node[]): H
     .map((name) => {
       const node = nodesByName.get(name) ?? null;
       const isPinged = node?.status.isAlive === false && respondsToPings(name, probing);
-      return { name, member: membersByName.get(name) ?? null, node, respondsToPings: isPinged };
+      return {
+        name,
+        member: membersByName.get(name) ?? null,
+        node,
+        respondsToPings: isPinged,
+        ...(!hasQuorum && { isNodeOutdated: true }),
+      };
     });
 };
 

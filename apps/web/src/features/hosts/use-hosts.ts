@@ -16,7 +16,7 @@ export const useHosts = () => {
   );
   const nodesQuery = useNodes();
   const load = useHostLoad();
-  const hosts = joinHosts(status.members, nodesQuery.data?.items ?? []);
+  const hosts = joinHosts(status.members, nodesQuery.data?.items ?? [], status.quorum.hasQuorum);
   // The last sample of a host is still reported for some time after the host has failed.
   const downHosts = new Set(hosts.filter(isHostDown).map(({ name }) => name));
   return {

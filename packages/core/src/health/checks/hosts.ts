@@ -189,6 +189,20 @@ export const hostChecks = {
       remedy: 'On the host, run "systemctl status quorate-host" and "journalctl -u quorate-host", and fix the cause.',
     }),
   }),
+  /** Only incidents have this check, for a short time after the event `host.service-restarted`. */
+  HOST_PROCESS_FROZE: definePublishedCheck<{ readonly host: string; readonly detail: string }>({
+    guide: 'guides/hosts#frozen-processes',
+    action: 'list-hosts',
+    example: [{ host: 'host-4', detail: 'the node agent was restarted, because it was frozen' }],
+    aboutItem: ({ host }) => ({ part: toPart('process', host), isDirect: true, graceMs: 0 }),
+    describe: (restarts) => ({
+      severity: 'warning',
+      title: `A process of Quorate froze on ${nameHosts(restarts)}.`,
+      impact: 'The process was restarted automatically, and VMs keep running.',
+      evidence: describeFirst(restarts, ({ host, detail }) => `on ${host}, ${detail}`),
+      remedy: `If this happens again, run "journalctl -u 'quorate*'" on the host, and check its memory.`,
+    }),
+  }),
   HOST_BMC_FAILED: definePublishedCheck<{ readonly host: string; readonly reason: string }>({
     guide: 'guides/hosts#power-control',
     action: 'list-hosts',

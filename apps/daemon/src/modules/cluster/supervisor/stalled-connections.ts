@@ -87,7 +87,10 @@ export const watchStalledConnections = (deps: Deps): void => {
   };
   runLoop({
     name: 'stalled etcd connections',
-    everyMs: () => (outage?.stalledSinceMs.size || outage?.silentSinceMs.size ? roundMs / 2 : INTERVAL_MS[hasLeader() ? 'busy' : 'leaderless']),
+    everyMs: () =>
+      outage?.stalledSinceMs.size || outage?.silentSinceMs.size
+        ? roundMs / 2
+        : INTERVAL_MS[hasLeader() ? 'busy' : 'leaderless'],
     pause: { until: observer.changes, unless: () => outage !== null, maxMs: INTERVAL_MS.idle },
     signal,
     logger,
@@ -147,7 +150,8 @@ const observeOutage = async (
     const sinceMs = silentSinceMs.get(id) ?? systemClock.monotonic();
     // A connection on which etcd only reads shows no backoff here, but its other end is in backoff.
     if (reachedAt !== null && systemClock.monotonic() - sinceMs >= SELF_RECOVERY_MS)
-      for (const { inode, remote } of older) if (isDeepStrictEqual(remote, reachedAt)) stalledSinceMs.set(inode, sinceMs);
+      for (const { inode, remote } of older)
+        if (isDeepStrictEqual(remote, reachedAt)) stalledSinceMs.set(inode, sinceMs);
     if (result === 'silent') silentSinceMs.set(id, sinceMs);
     else silentSinceMs.delete(id);
     return { isVoter: role === 'voter', reachedAt, interrupted: older };

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { EventType, QuorateEvent } from '@quorate/core/events/event';
+import { evaluatePublished } from '@quorate/core/health/evaluate';
 import { diagnose } from '@quorate/core/incidents/diagnose';
 import type { Downtime } from '@quorate/core/incidents/downtime';
 import { type Evidence, listFindings, toChecks } from '@quorate/core/incidents/findings';
@@ -25,6 +26,8 @@ export type TrackerContext = Pick<ServiceContext, 'clock' | 'clusterId' | 'event
 
 /** The time alone can change an incident for this long after its last change. */
 const UNSETTLED_MS = 65_000;
+/** The restart of a frozen process counts as a symptom for this long, so that its alert is sent. */
+const RESTART_SYMPTOM_MS = 20_000;
 const RECENT_EVENTS = 20;
 const EVENTS_TIMEOUT_MS = 1_000;
 /** These events say what Quorate has done about a fault of a host or of the replicated storage. */
@@ -46,6 +49,7 @@ export const createTracker = (context: TrackerContext, journal: Journal) => {
   /** When this replica first saw each part fail that still does. */
   let observedAtMs = new Map<Part, number>();
   let isUnsettled = false;
+  let restarts: readonly QuorateEvent[] = [];
   let actions: { readonly eventId: string | null; readonly list: PlanView['actions'] } = {
     eventId: null,
     list: [],
@@ -65,11 +69,11 @@ export const createTracker = (context: TrackerContext, journal: Journal) => {
   return {
     /** Returns true while the passing of time alone can change an incident or make an alert due. */
     isUnsettled: (): boolean => isUnsettled,
-    /** Reads the latest events if an incident can use them. Throws the errors of etcd. */
-    readActions: async ({ lastEventId }: ClusterStatus, signal: AbortSignal): Promise<void> => {
-      const isNeeded = journal
-        .incidents()
-        .some((it) => it.untilMs === null && (isAboutInfrastructure(it) || it.vms.length > 0));
+    /** Reads the latest events on the leader, and wherever an incident can use them. Throws the errors of etcd. */
+    readActions: async ({ lastEventId, leaderId, servedBy }: ClusterStatus, signal: AbortSignal): Promise<void> => {
+      const isNeeded =
+        leaderId === servedBy.memberId ||
+        journal.incidents().some((it) => it.untilMs === null && (isAboutInfrastructure(it) || it.vms.length > 0));
       if (!isNeeded || lastEventId === actions.eventId) return;
       const { events } = await context.events.list({ limit: RECENT_EVENTS }, withTimeout(signal, EVENTS_TIMEOUT_MS));
       const list = events.flatMap((event) => {
@@ -78,14 +82,22 @@ export const createTracker = (context: TrackerContext, journal: Journal) => {
         return text === undefined ? [] : { atMs: Date.parse(event.at), text, host };
       });
       actions = { eventId: lastEventId, list: list.reverse() };
+      restarts = events.filter(({ type }) => type === 'host.service-restarted');
     },
     plan: (status: ClusterStatus, { hasLeader, downtime }: Leadership): IncidentStep[] => {
       const nowMs = clock.now();
       const incidents = journal.incidents();
+      const facts = context.getIncidentFacts();
+      const frozen = {
+        HOST_PROCESS_FROZE: restarts.flatMap(({ at, subject: host, detail }) =>
+          isWithin(RESTART_SYMPTOM_MS, Date.parse(at), nowMs) ? { host, detail } : [],
+        ),
+      };
       const evidence = {
-        ...context.getIncidentFacts(),
+        ...facts,
+        published: { ...facts.published, ...frozen },
         // The etcd of a standby can have a leader while the other daemons do not respond.
-        checks: status.healthChecks.filter(
+        checks: [...status.healthChecks, ...evaluatePublished(frozen)].filter(
           ({ code, severity }) => severity !== 'info' && !(code === 'NO_QUORUM' && hasLeader),
         ),
         members: status.members,
