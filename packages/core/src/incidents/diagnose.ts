@@ -1,7 +1,7 @@
 /** Groups the findings by their cause, and finds the incident of each group. See DESIGN.md in the daemon's `alerts`. */
 
 import type { Downtime } from './downtime';
-import type { Finding } from './findings';
+import { compareFindings, type Finding } from './findings';
 import { describePart, findAffected, hasKind, type Part, QUORUM_KEY, type Topology } from './parts';
 import { type IncidentRecord, isWithin, RELAPSE_MS } from './record';
 
@@ -86,7 +86,7 @@ const addGroup = (groups: Group[]): Group => {
 };
 
 const update = (group: Group): void => {
-  group.findings.sort((a, b) => a.rank - b.rank);
+  group.findings.sort(compareFindings);
   group.reach = undefined;
 };
 
@@ -153,8 +153,10 @@ const placeDowntime = (groups: Group[], { downtime, incidents, nowMs }: Input): 
   const group = groups.find(
     ({ incidents: [it] }) => it !== undefined && isAboutCluster(it) && isSameOutage(it, downtime.sinceMs),
   );
-  if (group !== undefined) group.downtime = downtime;
-  else if (downtime.untilMs - downtime.sinceMs >= MIN_DOWNTIME_MS) addGroup(groups).downtime = downtime;
+  const regainedAtMs = group?.incidents[0]?.parts?.['quorum'];
+  const wasReported = regainedAtMs === null || (regainedAtMs ?? 0) > downtime.sinceMs;
+  if (wasReported || downtime.untilMs - downtime.sinceMs >= MIN_DOWNTIME_MS)
+    (group ?? addGroup(groups)).downtime = downtime;
 };
 
 const isAboutCluster = ({ scope }: IncidentRecord): boolean => scope.key.startsWith('cluster/');

@@ -5,6 +5,7 @@ import type { Member } from '../cluster/member';
 import { buildHealthCheck, HEALTH_CHECKS, type HealthCheckCode, type PublishedFacts } from '../health/catalog';
 import type { HealthCheck } from '../health/health-check';
 import type { NodeHealth } from '../health/health-view';
+import { compareNatural } from '../text/natural-order';
 import { describePart, hasKind, type Part, type Placement, type Topology, toPart } from './parts';
 
 /** A VM that should run and does not. `host` is where it failed, even if it is already starting on another host. */
@@ -77,8 +78,11 @@ export const listFindings = (evidence: Evidence, getSinceMs: (part: Part) => num
       const beganMs = findLastContactMs(source, evidence) ?? sinceMs - describePart(placement.part).detectionMs;
       return { ...toFinding({ ...source, outage }, { ...placement, needs }), sinceMs, beganMs };
     })
-    .sort((a, b) => a.rank - b.rank);
+    .sort(compareFindings);
 };
+
+/** The order is stable, because every change of an incident's text is written. */
+export const compareFindings = (a: Finding, b: Finding): number => a.rank - b.rank || compareNatural(a.part, b.part);
 
 /** Returns the checks of the findings. A published check lists only the items of these findings. */
 export const toChecks = (findings: readonly Finding[]): HealthCheck[] =>

@@ -456,6 +456,13 @@ describe('an outage of the whole control plane', () => {
     ]);
   });
 
+  it('does not count a slow election after the return as another outage', () => {
+    const cluster = createCluster();
+    cluster.run(12, { downtime: { sinceMs: START_MS - 70_000, untilMs: START_MS, reason: 'n0 was off' } });
+    cluster.run(20, { downtime: { sinceMs: START_MS + 4_000, untilMs: cluster.now(), reason: '' } });
+    expect(cluster.history()).toEqual(['-70 to 0: The control plane was down, because n0 was off.']);
+  });
+
   it('is one incident if it comes and goes', () => {
     const cluster = createCluster();
     for (let count = 0; count < 6; count += 1) {

@@ -157,12 +157,12 @@ const KINDS = {
   monitors: storage(STORAGE_KEY, () => ['storage-members']),
   copies: storage(STORAGE_KEY),
   manager: storage(STORAGE_KEY),
+  'disk-space': { identify: ofSystemDisk, detectionMs: 60_000 },
   /** The names of a pool's parts are the pool and, unless all hosts are affected, the host. */
   'pool-full': { ...pool('pool-space'), affects: (names) => [['pool', ...names].join('/')] },
   pool: pool('pool'),
   'storage-space': storage('pool/storage space'),
   'pool-space': pool('pool-space'),
-  'disk-space': { identify: ofSystemDisk },
   destination: {
     identify: ([name]) => ({ cause: { kind: 'destination', name }, action: 'show-cluster-backups', target: null }),
     detectionMs: 60_000,

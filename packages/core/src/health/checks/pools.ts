@@ -3,6 +3,7 @@
 import { toPart, toSymptom } from '../../incidents/parts';
 import { NFS_MOUNT_OPTIONS } from '../../nodes/pool-file-system';
 import { advice, joinAdvice, step } from '../../steps/advice';
+import { LOCAL_POOL } from '../../storage/pool-types';
 import { formatBytes, pluralize } from '../../text/format';
 import { definePublishedCheck } from '../declaration';
 import { describeFirst, shorten } from '../format-list';
@@ -40,6 +41,7 @@ export const poolChecks = {
     example: [{ pool: 'nas', node: null, freeBytes: 2 ** 35, totalBytes: 2 ** 40, isFull: false }],
     aboutItem: ({ pool, node, isFull }) => ({
       part: toPart(isFull ? 'pool-full' : 'pool-space', pool, node),
+      needs: pool === LOCAL_POOL ? [toPart('disk-space', node)] : [],
       isDirect: true,
     }),
     describe: (directories) => ({
