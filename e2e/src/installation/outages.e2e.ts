@@ -4,7 +4,7 @@
  * independent, and print the measured times. With `QUORATE_PICTURES=1`, each saves a screenshot of the dashboard.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Cause } from '@quorate/core/api/incidents';
+import type { Cause } from '@quorate/core/health/cause';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Network } from '../harness/systemd-hosts';
 import { waitFor } from '../harness/wait-for';

@@ -5,7 +5,7 @@
  */
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Cause } from '@quorate/core/api/incidents';
+import type { Cause } from '@quorate/core/health/cause';
 import { describe, expect, it } from 'vitest';
 import { runOrThrow } from '../harness/systemd-images';
 import { findLongestGapMs } from './block-writers';

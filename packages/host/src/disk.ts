@@ -133,7 +133,11 @@ export const createHangDetector = (
     const now = new Date(clock.now());
     await track(utimes(dir, now, now));
     const handle = await track(open(dir, 'r'));
-    await track(handle.sync()).finally(() => track(handle.close()));
+    try {
+      await track(handle.sync());
+    } finally {
+      await track(handle.close());
+    }
   };
   return {
     /** Starts a write unless one is in progress. Call it at least every five seconds. */

@@ -1,7 +1,8 @@
 // Formats incidents for `quorate incident` and `quorate status`.
 
 import type { ClusterStatus } from '@quorate/core/api/cluster';
-import type { Incident, IncidentDetails, ListIncidentsOutput, NextStep } from '@quorate/core/api/incidents';
+import type { Incident, IncidentDetails, ListIncidentsOutput } from '@quorate/core/api/incidents';
+import type { NextStep } from '@quorate/core/health/cause';
 import { formatCommand } from '@quorate/core/steps/actions';
 import { formatTime } from '@quorate/core/text/format';
 import { sanitizeLine } from '@quorate/kit/terminal/sanitize-line';

@@ -1,4 +1,4 @@
-import { type IncidentFacts, NO_INCIDENT_FACTS } from '@quorate/core/incidents/findings';
+import { type IncidentFacts, NO_INCIDENT_FACTS } from '@quorate/core/incidents/problems';
 import type { NetworkFault } from '@quorate/core/nodes/network-faults';
 import { createAddressBook } from '../modules/cluster/addresses/address-book';
 import type { ClusterFacts } from '../modules/cluster/status/cluster-facts';

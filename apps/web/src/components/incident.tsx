@@ -1,6 +1,7 @@
 // Shows incidents in the status line of every page, and as cards on the Overview and Incidents pages.
 
-import type { Incident, NextStep } from '@quorate/core/api/incidents';
+import type { Incident } from '@quorate/core/api/incidents';
+import type { NextStep } from '@quorate/core/health/cause';
 import { isAction } from '@quorate/core/steps/actions';
 import type { ReactNode } from 'react';
 import { pageLink } from '../lib/page-link';

@@ -4,7 +4,7 @@
 
 import * as z from 'zod';
 import { type Channel, ChannelSchema, type QuietHours } from '../api/alert-channels';
-import { QUORUM_KEY } from '../incidents/parts';
+import { QUORUM_KEY } from '../health/parts';
 import { getNotified, type IncidentRecord, isRecovered, isWithin } from '../incidents/record';
 
 /** The stored record of a channel. `ciphertext` is its `ChannelTarget` as encrypted JSON. */

@@ -1,8 +1,9 @@
 // The two ways to declare a health check. "Add a health check" in CHECKLISTS.md describes the steps.
-import type { Placement } from '../incidents/parts';
+
 import type { Action } from '../steps/actions';
 import type { Wording } from '../steps/advice';
 import type { HealthView } from './health-view';
+import type { Placement } from './parts';
 
 export type CheckMessages = {
   /** `info` is advice or planned work. Use `warning` or `critical` only for something that has gone wrong. */

@@ -2,12 +2,12 @@
 import type { Member } from '../cluster/member';
 import { buildHealthCheck } from '../health/catalog';
 import type { HealthCheck } from '../health/health-check';
+import { describePart, QUORUM_KEY, toPart } from '../health/parts';
 import { type Account, describeDiagnosis } from './describe';
 import { CONTACT_MARGIN_MS, type Diagnosis } from './diagnose';
 import { addDowntime, type Downtime, describeDowntimes } from './downtime';
-import { getLastContactMs } from './findings';
-import { describePart, QUORUM_KEY, toPart } from './parts';
-import type { PlanView } from './plan';
+import type { PlanView } from './plan-view';
+import { getLastContactMs } from './problems';
 import {
   describeRestarts,
   type IncidentRecord,
@@ -32,23 +32,23 @@ export const listLostMembers = ({ members }: PlanView['status'], checks: readonl
   members.filter(({ name }) => checks.some(({ code, subject }) => code === 'MEMBER_UNREACHABLE' && subject === name));
 
 export const buildRecord = (view: PlanView, diagnosis: Diagnosis): IncidentRecord => {
-  const { findings, incidents, downtime } = diagnosis;
+  const { problems, incidents, downtime } = diagnosis;
   const [before] = incidents;
   const nowMs = Math.round(view.nowMs);
   const parts = updateParts(diagnosis, nowMs);
   const downtimes = downtime ? addDowntime(before?.downtimes, downtime) : before?.downtimes;
-  const hasRelapsed = before !== undefined && isRecovered(before) && (findings.length > 0 || downtime !== undefined);
+  const hasRelapsed = before !== undefined && isRecovered(before) && (problems.length > 0 || downtime !== undefined);
   const known = before ?? (downtime && describeDowntime(downtime));
   const past = known && { ...known, parts, downtimes, isRecurring: before?.isRecurring || hasRelapsed };
   const account = describeDiagnosis(diagnosis, { past, published: view.published, nowMs });
   const { description: current, checks } = account;
   const sinceMs = Math.round(findStartMs(view, diagnosis, checks));
   const cause = chooseCause(known, account, { sinceMs, isNew: isWithin(REFINE_MS, before?.openedMs ?? nowMs, nowMs) });
-  const hosts = [...new Set([...(before?.scope.hosts ?? []), ...findings.flatMap((finding) => finding.hosts)])].sort();
+  const hosts = [...new Set([...(before?.scope.hosts ?? []), ...problems.flatMap((problem) => problem.hosts)])].sort();
   const restarts = listNewRestarts(view, diagnosis, sinceMs);
   const actions = listActions(view, diagnosis, { hosts, sinceMs });
   const changes = [
-    ...(downtime && findings.length > 0 ? Object.values(describeDowntimes(addDowntime(undefined, downtime))) : []),
+    ...(downtime && problems.length > 0 ? Object.values(describeDowntimes(addDowntime(undefined, downtime))) : []),
     ...(current.title === before?.current.title ? [] : [current.title]),
     ...actions.slice(actions.indexOf(before?.actions.at(-1) ?? '') + 1),
     ...describeRestarts(restarts),
@@ -87,9 +87,9 @@ export const buildRecord = (view: PlanView, diagnosis: Diagnosis): IncidentRecor
   };
 };
 
-const updateParts = ({ findings, incidents, downtime }: Diagnosis, nowMs: number): Record<string, number | null> => {
+const updateParts = ({ problems, incidents, downtime }: Diagnosis, nowMs: number): Record<string, number | null> => {
   const parts = new Map<string, number | null>();
-  for (const { part } of findings) parts.set(part, null);
+  for (const { part } of problems) parts.set(part, null);
   if (downtime !== undefined && !parts.has(toPart('quorum'))) parts.set(toPart('quorum'), downtime.untilMs);
   for (const [part, atMs] of incidents.flatMap((incident) => Object.entries(incident.parts ?? {})))
     if (!parts.has(part) && isWithin(RELAPSE_MS, atMs ?? nowMs, nowMs)) parts.set(part, atMs ?? nowMs);
@@ -98,12 +98,12 @@ const updateParts = ({ findings, incidents, downtime }: Diagnosis, nowMs: number
 };
 
 /** An incident begins with its first symptom. A host fails, and a quorum is lost, with the last contact. */
-const findStartMs = (view: PlanView, { findings, incidents, downtime }: Diagnosis, checks: readonly HealthCheck[]) => {
+const findStartMs = (view: PlanView, { problems, incidents, downtime }: Diagnosis, checks: readonly HealthCheck[]) => {
   if (incidents.length > 0) return Math.min(...incidents.map(({ sinceMs }) => sinceMs));
   if (downtime !== undefined) return downtime.sinceMs;
   const contacts = listLostMembers(view.status, checks).flatMap((member) => getLastContactMs(member) ?? []);
   const lastContactMs = contacts.length > 0 ? Math.max(...contacts) : view.nowMs;
-  return findings.reduce((first, { sinceMs }) => Math.min(first, sinceMs), lastContactMs);
+  return problems.reduce((first, { sinceMs }) => Math.min(first, sinceMs), lastContactMs);
 };
 
 const describeDowntime = (downtime: Downtime): Cause => {
@@ -119,7 +119,7 @@ const describeDowntime = (downtime: Downtime): Cause => {
   };
 };
 
-/** Keeps the best diagnosis and the worst effect. A fault that began later cannot be the cause. */
+/** Keeps the best diagnosis and the worst effect. A fault that started later cannot be the cause. */
 const chooseCause = (
   known: Cause | undefined,
   { description, cause: head, vms }: Account,
@@ -135,7 +135,7 @@ const chooseCause = (
   const isBetter =
     head !== undefined &&
     (before.scope.part === undefined || head.rank < before.summary.rank + Number(mayRefine)) &&
-    (head.key === before.scope.key || head.beganMs <= sinceMs + CONTACT_MARGIN_MS);
+    (head.key === before.scope.key || head.earliestMs <= sinceMs + CONTACT_MARGIN_MS);
   const best = isBetter && next ? next : before;
   const { vmCount, effect, severity } = before.summary;
   const isWorse = vms.length > vmCount || (vms.length === vmCount && best === next);
@@ -166,11 +166,11 @@ const listNewRestarts = (view: PlanView, { incidents: [before], isAffected }: Di
 
 const listActions = (
   view: PlanView,
-  { incidents: [before], findings, isAffected }: Diagnosis,
+  { incidents: [before], problems, isAffected }: Diagnosis,
   { hosts, sinceMs }: { readonly hosts: readonly string[]; readonly sinceMs: number },
 ): string[] => {
   const storage = toPart('storage-members');
-  const isAboutStorage = isAffected(storage) || findings.some(({ needs }) => needs.includes(storage));
+  const isAboutStorage = isAffected(storage) || problems.some(({ needs }) => needs.includes(storage));
   const texts = view.actions
     .filter(
       ({ host, atMs }) => atMs >= sinceMs - EARLY_ACTION_MS && (host === null ? isAboutStorage : hosts.includes(host)),

@@ -1,15 +1,15 @@
 /** Puts a diagnosis into words: its cause, its effect and the next step. */
 
-import type { Cause, NextStep } from '../api/incidents';
+import type { Cause, NextStep } from '../health/cause';
 import { withConfirmOffStep } from '../health/checks/vms';
 import { formatList } from '../health/format-list';
 import type { HealthCheck } from '../health/health-check';
+import { hasKind } from '../health/parts';
 import { stepsOf, withSteps } from '../steps/advice';
 import { capitalize, formatElapsed, pluralize } from '../text/format';
 import { AFTERMATH_MS, type Diagnosis } from './diagnose';
 import { describeDowntimes } from './downtime';
-import { type Evidence, type Finding, toChecks, type VmOutage } from './findings';
-import { hasKind } from './parts';
+import { type Evidence, type Problem, toChecks, type VmOutage } from './problems';
 import { type Description, getSettleMs, type IncidentRecord, isAboutInfrastructure, isWithin } from './record';
 
 /** What is known about an incident so far. It is undefined for a new one. */
@@ -17,30 +17,30 @@ type Past = Pick<IncidentRecord, 'scope' | 'summary' | 'parts' | 'downtimes' | '
 
 export type Account = {
   readonly description: Description;
-  /** The finding that the title describes, if it is good enough to be the cause of the incident. */
-  readonly cause: Finding | undefined;
+  /** The problem that the title describes, if it is good enough to be the cause of the incident. */
+  readonly cause: Problem | undefined;
   readonly vms: readonly VmOutage[];
   /** The first check is the one that the title describes. */
   readonly checks: readonly HealthCheck[];
 };
 
-const WAIT_TEXT = 'Wait a minute. The cause is gone, and the rest usually recovers by itself.';
+const WAIT_TEXT = 'Wait a minute. The cause is gone, and the rest usually recovers automatically.';
 
 export const isWaitStep = ({ text }: NextStep): boolean => text === WAIT_TEXT;
 
-/** Returns true if the finding has lasted long enough to be called a cause. */
-export const hasLasted = ({ sinceMs, graceMs }: Finding, nowMs: number): boolean => nowMs - sinceMs >= graceMs;
+/** Returns true if the problem has lasted long enough to be called a cause. */
+export const hasLasted = ({ sinceMs, graceMs }: Problem, nowMs: number): boolean => nowMs - sinceMs >= graceMs;
 
 type Context = Pick<Evidence, 'published'> & { readonly past: Past; readonly nowMs: number };
 
-/** Describes a diagnosis that has findings, or whose incident exists. */
-export const describeDiagnosis = ({ findings }: Diagnosis, { past, published, nowMs }: Context): Account => {
-  const lasting = findings.find((it) => hasLasted(it, nowMs) || (it.part === past?.scope.part && it.isDirect));
-  const head = lasting ?? findings[0];
+/** Describes a diagnosis that has problems, or whose incident exists. */
+export const describeDiagnosis = ({ problems }: Diagnosis, { past, published, nowMs }: Context): Account => {
+  const lasting = problems.find((it) => hasLasted(it, nowMs) || (it.part === past?.scope.part && it.isDirect));
+  const head = lasting ?? problems[0];
   if (head === undefined) return { description: describeRecovery(past), cause: undefined, vms: [], checks: [] };
-  const checks = toChecks([head, ...findings.filter((finding) => finding !== head)]);
+  const checks = toChecks([head, ...problems.filter((problem) => problem !== head)]);
   const [check] = checks as [HealthCheck];
-  const vms = [...new Set(findings.flatMap(({ outage }) => outage ?? []))];
+  const vms = [...new Set(problems.flatMap(({ outage }) => outage ?? []))];
   const own = describeHead(head, check, vms);
   const former = past !== undefined && isLeftover(head, lasting, past) ? past : undefined;
   const { cause, code, subject } = former?.summary ?? own;
@@ -48,7 +48,7 @@ export const describeDiagnosis = ({ findings }: Diagnosis, { past, published, no
   const mayPass = former !== undefined && head.cause.kind !== 'vm' && isWithin(AFTERMATH_MS, recoveredAtMs, nowMs);
   const isOnHost = head.hosts.length > 0 || (former?.scope.hosts.length ?? 0) > 0;
   // The failure of a host, a link or a disk is as severe as its effect.
-  const decisive = isOnHost ? toChecks(findings.filter(isAboutAllData)) : checks;
+  const decisive = isOnHost ? toChecks(problems.filter(isAboutAllData)) : checks;
   return {
     description: {
       severity: vms.length > 0 || decisive.some(({ severity }) => severity === 'critical') ? 'critical' : 'warning',
@@ -59,7 +59,7 @@ export const describeDiagnosis = ({ findings }: Diagnosis, { past, published, no
         former === undefined || former.scope.key === head.key
           ? own.title
           : `${own.title} This follows ${nameFailure(cause)}.`,
-      effect: describeEffect({ head, check, findings, vms, isOnHost }),
+      effect: describeEffect({ head, check, problems, vms, isOnHost }),
       nextStep: findFailoverStep(vms, published) ?? (mayPass ? toQuietStep(WAIT_TEXT, former) : own.nextStep),
     },
     cause: former === undefined ? head : undefined,
@@ -68,15 +68,15 @@ export const describeDiagnosis = ({ findings }: Diagnosis, { past, published, no
   };
 };
 
-/** Returns true if a failure of the cluster's infrastructure is over, and the finding is only what it has left behind. */
-const isLeftover = (head: Finding, lasting: Finding | undefined, past: NonNullable<Past>): boolean =>
+/** Returns true if a failure of the cluster's infrastructure is over, and the problem is only what it has left behind. */
+const isLeftover = (head: Problem, lasting: Problem | undefined, past: NonNullable<Past>): boolean =>
   past.scope.part !== head.part &&
   isAboutInfrastructure(past) &&
   (lasting === undefined || (head.rank > past.summary.rank && !head.isDirect));
 
-const isAboutAllData = ({ part }: Finding): boolean => hasKind(part, 'storage', 'storage-full', 'storage-lost');
+const isAboutAllData = ({ part }: Problem): boolean => hasKind(part, 'storage', 'storage-full', 'storage-lost');
 
-const describeHead = (head: Finding, check: HealthCheck, vms: readonly VmOutage[]) => {
+const describeHead = (head: Problem, check: HealthCheck, vms: readonly VmOutage[]) => {
   const { text = check.remedy, ...link } = head.nextStep;
   const isAboutVms = head.cause.kind === 'vm' && vms.length > 1;
   return {
@@ -89,10 +89,10 @@ const describeHead = (head: Finding, check: HealthCheck, vms: readonly VmOutage[
 };
 
 type EffectInput = Pick<Account, 'vms'> &
-  Pick<Diagnosis, 'findings'> & { readonly head: Finding; readonly check: HealthCheck; readonly isOnHost: boolean };
+  Pick<Diagnosis, 'problems'> & { readonly head: Problem; readonly check: HealthCheck; readonly isOnHost: boolean };
 
-const describeEffect = ({ head, check, findings, vms, isOnHost }: EffectInput): string => {
-  const effects = toChecks(findings.filter(({ isEffect, code }) => isEffect && code !== head.code));
+const describeEffect = ({ head, check, problems, vms, isOnHost }: EffectInput): string => {
+  const effects = toChecks(problems.filter(({ isEffect, code }) => isEffect && code !== head.code));
   const titles = effects.map(({ title }) => title);
   // The title of `VM_UNAVAILABLE` already counts the VMs.
   if (check.code === 'VM_UNAVAILABLE')
@@ -105,7 +105,7 @@ const describeEffect = ({ head, check, findings, vms, isOnHost }: EffectInput): 
 
 /** Describes an incident of which no symptom remains. */
 const describeRecovery = (past: Past): Description => {
-  if (past === undefined) throw new TypeError('a diagnosis without findings has an incident');
+  if (past === undefined) throw new TypeError('a diagnosis without problems has an incident');
   const { summary, downtimes } = past;
   const downtime = downtimes && describeDowntimes(downtimes);
   const text = `Nothing. The incident ends if no symptom returns within ${formatElapsed(getSettleMs(past))}.`;

@@ -1,14 +1,14 @@
-/** Groups the findings by their cause, and finds the incident of each group. See DESIGN.md in the daemon's `alerts`. */
+/** Groups the problems by their cause, and finds the incident of each group. See DESIGN.md in the daemon's `alerts`. */
 
+import { describePart, findAffected, hasKind, type Part, QUORUM_KEY, type Topology } from '../health/parts';
 import type { Downtime } from './downtime';
-import { compareFindings, type Finding } from './findings';
-import { describePart, findAffected, hasKind, type Part, QUORUM_KEY, type Topology } from './parts';
+import { compareProblems, type Problem } from './problems';
 import { type IncidentRecord, isWithin, RELAPSE_MS } from './record';
 
 /** One cause with everything that it explains. */
 export type Diagnosis = {
   /** The best diagnosis first. The list is empty if no symptom remains. */
-  readonly findings: readonly Finding[];
+  readonly problems: readonly Problem[];
   /** The incidents that have this cause. The first one continues, and the others are duplicates. */
   readonly incidents: readonly IncidentRecord[];
   /** An outage of the control plane that no incident has recorded yet. */
@@ -18,7 +18,7 @@ export type Diagnosis = {
 };
 
 type Input = {
-  readonly findings: readonly Finding[];
+  readonly problems: readonly Problem[];
   readonly incidents: readonly IncidentRecord[];
   readonly topology: Topology;
   /** The latest outage of the control plane, or null. */
@@ -27,14 +27,14 @@ type Input = {
 };
 
 type Group = {
-  findings: Finding[];
+  problems: Problem[];
   incidents: IncidentRecord[];
   downtime?: Downtime;
   /** Derived from the other fields. `update` discards it. */
   reach?: Reach | undefined;
 };
-/** `beganMs` is the earliest time at which the cause can have begun. `isFailing` ignores the parts that have recovered. */
-type Reach = Record<'isAffected' | 'isFailing', (part: Part) => boolean> & { readonly beganMs: number };
+/** `earliestMs` is the earliest time at which the cause can have started. `isFailing` ignores the parts that have recovered. */
+type Reach = Record<'isAffected' | 'isFailing', (part: Part) => boolean> & { readonly earliestMs: number };
 
 /** A part explains new symptoms for this long after it has recovered, because what runs on it needs time to return. */
 export const AFTERMATH_MS = 60_000;
@@ -45,32 +45,32 @@ export const CONTACT_MARGIN_MS = 15_000;
 /** A shorter time without a leader is an election or a restart, unless a replica has reported it as a lost quorum. */
 const MIN_DOWNTIME_MS = 15_000;
 
-/** Returns one diagnosis for each cause and each open incident. Every finding is in exactly one. */
+/** Returns one diagnosis for each cause and each open incident. Every problem is in exactly one. */
 export const diagnose = (input: Input): Diagnosis[] => {
   const groups: Group[] = input.incidents
     .filter(({ untilMs }) => untilMs === null)
     .sort(byPrecedence)
-    .map((incident) => ({ findings: [], incidents: [incident] }));
+    .map((incident) => ({ problems: [], incidents: [incident] }));
   const owners = new Map(
     groups.toReversed().flatMap((group) => listParts(group, (atMs) => atMs === null).map((part) => [part, group])),
   );
-  const newFindings = input.findings.filter(({ part }) => !owners.has(part));
-  for (const finding of input.findings) owners.get(finding.part)?.findings.push(finding);
+  const newProblems = input.problems.filter(({ part }) => !owners.has(part));
+  for (const problem of input.problems) owners.get(problem.part)?.problems.push(problem);
   placeDowntime(groups, input);
-  // Findings of the same rank do not explain each other, so thousands of VMs need only one update of the groups.
-  for (const sameRank of Map.groupBy(newFindings, ({ rank }) => rank).values()) {
-    for (const finding of sameRank) {
-      const group = owners.get(finding.part) ?? findGroup(groups, finding, input) ?? addGroup(groups);
-      group.findings.push(finding);
-      owners.set(finding.part, group);
+  // Problems of the same rank do not explain each other, so thousands of VMs need only one update of the groups.
+  for (const sameRank of Map.groupBy(newProblems, ({ rank }) => rank).values()) {
+    for (const problem of sameRank) {
+      const group = owners.get(problem.part) ?? findGroup(groups, problem, input) ?? addGroup(groups);
+      group.problems.push(problem);
+      owners.set(problem.part, group);
     }
     groups.forEach(update);
   }
   const diagnoses = mergeGroups(groups, input).map((group) => ({ ...group, ...getReach(group, input) }));
   // Without a quorum, only the state of the replicas is current.
-  const lost = diagnoses.find(({ findings }) => findings[0]?.key === QUORUM_KEY);
+  const lost = diagnoses.find(({ problems }) => problems[0]?.key === QUORUM_KEY);
   if (lost === undefined) return diagnoses;
-  return [{ ...lost, findings: lost.findings.filter(({ part }) => hasKind(part, 'quorum', 'replica')) }];
+  return [{ ...lost, problems: lost.problems.filter(({ part }) => hasKind(part, 'quorum', 'replica')) }];
 };
 
 const byPrecedence = (a: IncidentRecord, b: IncidentRecord): number =>
@@ -80,27 +80,27 @@ const listParts = ({ incidents }: Group, isWanted: (recoveredAtMs: number | null
   incidents.flatMap(({ parts = {} }) => Object.entries(parts).flatMap(([part, atMs]) => (isWanted(atMs) ? part : [])));
 
 const addGroup = (groups: Group[]): Group => {
-  const group = { findings: [], incidents: [] };
+  const group = { problems: [], incidents: [] };
   groups.push(group);
   return group;
 };
 
 const update = (group: Group): void => {
-  group.findings.sort(compareFindings);
+  group.problems.sort(compareProblems);
   group.reach = undefined;
 };
 
 const getReach = (group: Group, { topology, nowMs }: Input): Reach => {
   if (group.reach !== undefined) return group.reach;
-  const { findings, incidents, downtime } = group;
-  const failing = findings.map(({ part }) => part);
+  const { problems, incidents, downtime } = group;
+  const failing = problems.map(({ part }) => part);
   const recent = listParts(group, (atMs) => atMs === null || isWithin(AFTERMATH_MS, atMs, nowMs));
-  // Each finding about the cause limits how early it can have begun.
-  const limits = findings.flatMap(({ key, beganMs }) => (key === findings[0]?.key ? beganMs : []));
+  // Each problem about the cause limits how early it can have started.
+  const limits = problems.flatMap(({ key, earliestMs }) => (key === problems[0]?.key ? earliestMs : []));
   group.reach = {
     isFailing: findAffected(failing, topology),
     isAffected: findAffected([...failing, ...recent, ...(downtime ? ['quorum'] : [])], topology),
-    beganMs: Math.min(
+    earliestMs: Math.min(
       limits.length > 0 ? limits.reduce((a, b) => Math.max(a, b)) : nowMs,
       downtime?.sinceMs ?? nowMs,
       ...incidents.map(({ sinceMs }) => sinceMs),
@@ -109,11 +109,11 @@ const getReach = (group: Group, { topology, nowMs }: Input): Reach => {
   return group.reach;
 };
 
-const dependsOn = (isFailed: Reach['isFailing'], { part, needs }: Pick<Finding, 'part' | 'needs'>): boolean =>
+const dependsOn = (isFailed: Reach['isFailing'], { part, needs }: Pick<Problem, 'part' | 'needs'>): boolean =>
   isFailed(part) || needs.some(isFailed);
 
-const mayFollow = (beganMs: number, { part, sinceMs }: Pick<Finding, 'part' | 'sinceMs'>): boolean =>
-  sinceMs >= beganMs - (describePart(part).isInfrastructure || hasKind(part, 'stall') ? CONTACT_MARGIN_MS : 0);
+const mayFollow = (earliestMs: number, { part, sinceMs }: Pick<Problem, 'part' | 'sinceMs'>): boolean =>
+  sinceMs >= earliestMs - (describePart(part).isInfrastructure || hasKind(part, 'stall') ? CONTACT_MARGIN_MS : 0);
 
 /** Returns true if the incident's cause lasts at `atMs`, or has ended so recently that its return is the same outage. */
 const isSameOutage = ({ scope, parts }: IncidentRecord, atMs: number): boolean => {
@@ -124,25 +124,26 @@ const isSameOutage = ({ scope, parts }: IncidentRecord, atMs: number): boolean =
 const isYoung = ({ incidents }: Group, nowMs: number): boolean =>
   incidents.every(({ openedMs }) => isWithin(DIAGNOSIS_MS, openedMs, nowMs));
 
-/** Returns the group of a finding that no incident has yet. */
-const findGroup = (groups: readonly Group[], finding: Finding, input: Input): Group | undefined => {
-  const { key, isDirect } = finding;
-  const hasSameCause = ({ findings, incidents }: Group): boolean =>
-    findings[0]?.key === key || incidents.some((it) => it.scope.key === key && isSameOutage(it, input.nowMs));
+/** Returns the group of a problem that no incident has yet. */
+const findGroup = (groups: readonly Group[], problem: Problem, input: Input): Group | undefined => {
+  const { key, isDirect } = problem;
+  const hasSameCause = ({ problems, incidents }: Group): boolean =>
+    problems[0]?.key === key || incidents.some((it) => it.scope.key === key && isSameOutage(it, input.nowMs));
   // Of several explanations, the best is one that still lasts, and then the latest.
   const [explaining] = groups
     .map((group) => ({ group, ...getReach(group, input) }))
-    .filter(({ isAffected, beganMs }) => mayFollow(beganMs, finding) && dependsOn(isAffected, finding))
+    .filter(({ isAffected, earliestMs }) => mayFollow(earliestMs, problem) && dependsOn(isAffected, problem))
     .sort(
       (a, b) =>
-        Number(dependsOn(b.isFailing, finding)) - Number(dependsOn(a.isFailing, finding)) || b.beganMs - a.beganMs,
+        Number(dependsOn(b.isFailing, problem)) - Number(dependsOn(a.isFailing, problem)) ||
+        b.earliestMs - a.earliestMs,
     );
   const same = groups.find(hasSameCause);
   const found = isDirect ? (same ?? explaining?.group) : (explaining?.group ?? same);
-  if (found !== undefined || finding.cause.kind !== 'vm') return found;
+  if (found !== undefined || problem.cause.kind !== 'vm') return found;
   // VMs that fail together without a known cause probably have the same one.
-  const isAboutVms = ({ findings, incidents }: Group) =>
-    (incidents[0]?.summary ?? findings[0])?.cause.kind === 'vm' && findings.length > 0;
+  const isAboutVms = ({ problems, incidents }: Group) =>
+    (incidents[0]?.summary ?? problems[0])?.cause.kind === 'vm' && problems.length > 0;
   return groups.find((group) => isAboutVms(group) && isYoung(group, input.nowMs));
 };
 
@@ -169,26 +170,26 @@ export const hasRecorded = (incident: IncidentRecord, { sinceMs, untilMs }: Down
 
 /** Adds each young group to a better diagnosis that explains it. A lost quorum stays apart, because it is written later. */
 const mergeGroups = (groups: readonly Group[], input: Input): Group[] => {
-  const getRank = ({ findings, incidents }: Group): number =>
-    Math.min(findings[0]?.rank ?? Number.MAX_SAFE_INTEGER, ...incidents.map(({ summary }) => summary.rank));
+  const getRank = ({ problems, incidents }: Group): number =>
+    Math.min(problems[0]?.rank ?? Number.MAX_SAFE_INTEGER, ...incidents.map(({ summary }) => summary.rank));
   const merged: Group[] = [];
   for (const group of groups.toSorted((a, b) => getRank(a) - getRank(b))) {
     const [incident] = group.incidents;
-    const [best] = group.findings;
+    const [best] = group.problems;
     const part = incident?.scope.part;
     const cause = part === undefined || best?.rank === getRank(group) ? best : { part, needs: [] };
     const sinceMs = incident?.sinceMs ?? best?.sinceMs;
     const explainsGroup = (other: Group): boolean => {
       if (cause === undefined || sinceMs === undefined || getRank(other) >= getRank(group)) return false;
-      const { isFailing, beganMs } = getReach(other, input);
-      const mayTakeOver = incident === undefined || other.findings[0]?.key !== QUORUM_KEY;
-      return mayTakeOver && mayFollow(beganMs, { ...cause, sinceMs }) && dependsOn(isFailing, cause);
+      const { isFailing, earliestMs } = getReach(other, input);
+      const mayTakeOver = incident === undefined || other.problems[0]?.key !== QUORUM_KEY;
+      return mayTakeOver && mayFollow(earliestMs, { ...cause, sinceMs }) && dependsOn(isFailing, cause);
     };
     const better = isYoung(group, input.nowMs) ? merged.find(explainsGroup) : undefined;
     if (better === undefined) merged.push(group);
     else {
       better.incidents = [...better.incidents, ...group.incidents].sort(byPrecedence);
-      better.findings = [...better.findings, ...group.findings];
+      better.problems = [...better.problems, ...group.problems];
       update(better);
     }
   }

@@ -3,19 +3,10 @@
  * there was no leader at all during the time in which each voter of the new quorum had none.
  */
 import * as z from 'zod';
+import type { LeaderGap } from '../cluster/leader-gap';
 import { votesNeeded } from '../cluster/quorum';
 import { formatList } from '../health/format-list';
 import { formatElapsed } from '../text/format';
-
-/** The latest time in which a replica had no leader. The times are relative to the report, so clocks do not matter. */
-export const LeaderGapSchema = z.object({
-  beganAgoMs: z.number(),
-  /** Zero while the gap lasts. */
-  endedAgoMs: z.number(),
-  /** Whether the host was off, its daemon did not run, it reached no majority, or only etcd had no leader. */
-  state: z.enum(['off', 'stopped', 'alone', 'leaderless']),
-});
-export type LeaderGap = z.infer<typeof LeaderGapSchema>;
 
 /** What a voter has reported at `atMs`. `gap` is null if it has always had a leader. */
 export type GapReport = { readonly name: string; readonly atMs: number; readonly gap: LeaderGap | null };
@@ -35,7 +26,7 @@ export type Downtimes = z.infer<typeof DowntimesSchema>;
 /** Returns the time without a leader, null if there was none, or undefined without the reports of a majority. */
 export const findDowntime = (reports: readonly GapReport[], voters: number): Downtime | null | undefined => {
   const gaps = reports.flatMap(({ gap, ...report }) => (gap === null ? [] : { ...report, ...gap }));
-  const sinceMs = Math.round(Math.max(...gaps.map(({ atMs, beganAgoMs }) => atMs - beganAgoMs)));
+  const sinceMs = Math.round(Math.max(...gaps.map(({ atMs, startedAgoMs }) => atMs - startedAgoMs)));
   const untilMs = Math.round(Math.min(...gaps.map(({ atMs, endedAgoMs }) => atMs - endedAgoMs)));
   if (gaps.length < reports.length || untilMs <= sinceMs) return null;
   if (reports.length < votesNeeded(voters)) return undefined;

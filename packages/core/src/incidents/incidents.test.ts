@@ -3,14 +3,15 @@
 import { describe, expect, it } from 'vitest';
 import { getPendingAlert, isQuiet, type MuteRecord } from '../alerts/channel';
 import type { Channel } from '../api/alert-channels';
+import type { LeaderGap } from '../cluster/leader-gap';
 import type { Member } from '../cluster/member';
 import { buildHealthCheck, HEALTH_CHECKS, type PublishedFacts } from '../health/catalog';
 import { evaluatePublished } from '../health/evaluate';
 import type { HealthCheck } from '../health/health-check';
 import { diagnose } from './diagnose';
-import { type Downtime, findDowntime, type LeaderGap } from './downtime';
-import { type Evidence, listFindings, type VmOutage } from './findings';
+import { type Downtime, findDowntime } from './downtime';
 import { filterStepsWithoutLeader, planSteps } from './plan';
+import { type Evidence, listProblems, type VmOutage } from './problems';
 import { applyStep, findExcessIncidents, type IncidentRecord, type IncidentStep, toIncident } from './record';
 
 const NAMES = ['n0', 'n1', 'n2'];
@@ -92,9 +93,9 @@ const createCluster = ({ channel, mutes = [] }: Options = {}) => {
       ...storage,
     };
     const incidents = [...records.values()];
-    const findings = listFindings(evidence, (part) => observed.get(part) ?? nowMs);
-    observed = new Map(findings.map(({ part, sinceMs }) => [part, sinceMs]));
-    const diagnoses = diagnose({ findings, incidents, topology: storage, downtime: situation.downtime ?? null, nowMs });
+    const problems = listProblems(evidence, (part) => observed.get(part) ?? nowMs);
+    observed = new Map(problems.map(({ part, sinceMs }) => [part, sinceMs]));
+    const diagnoses = diagnose({ problems, incidents, topology: storage, downtime: situation.downtime ?? null, nowMs });
     const servedBy = { memberId: self, name: self, role: 'voter' as const };
     const actions = (situation.actions ?? []).map((text) => ({ atMs: sinceMs, text, host: null }));
     const view = {
@@ -428,10 +429,10 @@ describe('a cause', () => {
 });
 
 describe('an outage of the whole control plane', () => {
-  const gap = (name: string, beganAgoMs: number, state: LeaderGap['state'] = 'alone') => ({
+  const gap = (name: string, startedAgoMs: number, state: LeaderGap['state'] = 'alone') => ({
     name,
     atMs: 500_000,
-    gap: { beganAgoMs, endedAgoMs: 1_000, state },
+    gap: { startedAgoMs, endedAgoMs: 1_000, state },
   });
 
   it('is the time in which no voter of the new quorum had a leader', () => {

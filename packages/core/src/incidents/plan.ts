@@ -1,12 +1,13 @@
 /** Decides which incidents one replica opens, updates and ends. See DESIGN.md in the daemon's `alerts` directory. */
-import type { ClusterStatus } from '../api/cluster';
+
 import { isUp, type Member } from '../cluster/member';
+import { describePart, QUORUM_KEY } from '../health/parts';
 import { findRestartingOperations } from '../health/safety';
 import { buildRecord, listLostMembers } from './build-record';
 import { hasLasted, isWaitStep } from './describe';
 import type { Diagnosis } from './diagnose';
-import { type Evidence, type Finding, getLastContactMs, toChecks } from './findings';
-import { describePart, QUORUM_KEY } from './parts';
+import type { PlanView, Status } from './plan-view';
+import { getLastContactMs, type Problem, toChecks } from './problems';
 import {
   getSettleMs,
   type IncidentRecord,
@@ -16,23 +17,6 @@ import {
   isWithin,
   type StepEvent,
 } from './record';
-
-type Status = Pick<ClusterStatus, 'healthChecks' | 'leaderId' | 'members' | 'servedBy'>;
-
-/** What one replica knows when it plans steps. */
-export type PlanView = Pick<Evidence, 'published' | 'restarts'> & {
-  readonly nowMs: number;
-  readonly status: Status;
-  /** Whether the local etcd member has a leader, so that writes are possible. */
-  readonly hasLeader: boolean;
-  /** How long this replica has been tracking incidents. */
-  readonly uptimeMs: number;
-  readonly incidents: readonly IncidentRecord[];
-  /** What Quorate has recently done to a host, or without one to the replicated storage, one sentence each. */
-  readonly actions: readonly { readonly atMs: number; readonly text: string; readonly host: string | null }[];
-  /** Returns an unused ID. Replicas that have the same records get the same ID for a key. */
-  readonly createId: (key: string) => string;
-};
 
 const GRACE_MS = 3_000;
 /** A normal election takes less time. */
@@ -104,7 +88,7 @@ const mayRecord = (view: PlanView, diagnosis: Diagnosis, others: Others): boolea
   if (before === undefined && diagnosis.downtime !== undefined)
     return others.isReporter && hasLeader && nowMs - diagnosis.downtime.untilMs >= GRACE_MS;
   if (before === undefined) return mayOpen(view, diagnosis, others);
-  if (diagnosis.findings.length > 0 || diagnosis.downtime !== undefined)
+  if (diagnosis.problems.length > 0 || diagnosis.downtime !== undefined)
     return before.by === status.servedBy.name || (others.isReporter && !isWithin(TAKEOVER_MS, before.updatedMs, nowMs));
   const warmUpMs = isAboutInfrastructure(before) ? WARM_UP_MS.infrastructure : WARM_UP_MS.other;
   return hasLeader && isResponsibleFor(before, status) && uptimeMs >= warmUpMs;
@@ -113,7 +97,7 @@ const mayRecord = (view: PlanView, diagnosis: Diagnosis, others: Others): boolea
 const mayOpen = (view: PlanView, diagnosis: Diagnosis, { isReporter, diagnoses }: Others): boolean => {
   const { nowMs, status, incidents } = view;
   const self = status.servedBy.name;
-  const head = diagnosis.findings.find((finding) => hasLasted(finding, nowMs));
+  const head = diagnosis.problems.find((problem) => hasLasted(problem, nowMs));
   if (head === undefined) return false;
   const observedMs = nowMs - head.sinceMs;
   const graceMs = Math.max(head.graceMs, getGraceMs(view, diagnosis, head));
@@ -130,23 +114,23 @@ const mayOpen = (view: PlanView, diagnosis: Diagnosis, { isReporter, diagnoses }
   return !isOutdated && observedMs >= graceMs + (isOwn ? GRACE_MS : FOLLOWER_DELAY_MS);
 };
 
-/** Returns true if the finding and a new fault are both only symptoms so far, and may turn out to have one cause. */
-const maySoonExplain = ({ findings, incidents: [incident] }: Diagnosis, head: Finding, nowMs: number): boolean => {
-  const [best] = findings;
-  const isSymptom = ({ isDirect, needs, part }: Finding): boolean =>
+/** Returns true if the problem and a new fault are both only symptoms so far, and may turn out to have one cause. */
+const maySoonExplain = ({ problems, incidents: [incident] }: Diagnosis, head: Problem, nowMs: number): boolean => {
+  const [best] = problems;
+  const isSymptom = ({ isDirect, needs, part }: Problem): boolean =>
     !isDirect && (needs.length > 0 || describePart(part).isInfrastructure);
-  if (best === undefined || findings.includes(head) || !isSymptom(best) || !isSymptom(head)) return false;
+  if (best === undefined || problems.includes(head) || !isSymptom(best) || !isSymptom(head)) return false;
   return (
     (incident !== undefined || best.rank < head.rank) && nowMs - (incident?.sinceMs ?? best.sinceMs) < 2 * SEARCH_MS
   );
 };
 
-const getGraceMs = ({ status, hasLeader }: PlanView, { findings }: Diagnosis, head: Finding): number => {
+const getGraceMs = ({ status, hasLeader }: PlanView, { problems }: Diagnosis, head: Problem): number => {
   if (!hasLeader && head.key !== QUORUM_KEY) return ELECTION_GRACE_MS;
   const isAboutReplicas = head.key === QUORUM_KEY || head.cause.kind === 'host';
-  if (!isAboutReplicas || findings.some(({ outage }) => outage !== undefined)) return 0;
+  if (!isAboutReplicas || problems.some(({ outage }) => outage !== undefined)) return 0;
   if (findRestartingOperations(status.healthChecks).length > 0) return RESTART_GRACE_MS;
-  const lost = listLostMembers(status, toChecks(findings));
+  const lost = listLostMembers(status, toChecks(problems));
   // Other members are unreachable after three seconds.
   if (lost.some(({ lastContactAt }) => lastContactAt === null)) return SEARCH_MS;
   return lost.some(({ isSelf }) => isSelf) ? GRACE_MS : 0;

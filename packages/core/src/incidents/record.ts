@@ -3,13 +3,14 @@
  * several replicas can write the same step, or write it late, and it takes effect once.
  */
 import * as z from 'zod';
-import { type Incident, type IncidentDetails, IncidentSchema, NextStepSchema } from '../api/incidents';
+import { type Incident, type IncidentDetails, IncidentSchema } from '../api/incidents';
 import type { EventType } from '../events/event';
+import { NextStepSchema } from '../health/cause';
 import { formatList } from '../health/format-list';
 import { HealthCheckSchema } from '../health/health-check';
+import { describePart } from '../health/parts';
 import { formatElapsed } from '../text/format';
 import { DowntimesSchema, describeDowntimes } from './downtime';
-import { describePart } from './parts';
 
 /** How long an incident stays open without a symptom, because an ended incident never changes. */
 const SETTLE_MS = { infrastructure: 30_000, other: 5_000, recurring: 120_000 };
@@ -49,7 +50,7 @@ export const IncidentRecordSchema = z.object({
   current: DescriptionSchema,
   /** True if the cause is gone, and only its effects remain. */
   isRecovering: z.boolean(),
-  /** The [parts](./parts.ts) that have failed, each with the time of its recovery, or null while it fails. */
+  /** The [parts](../health/parts.ts) that have failed, each with the time of its recovery, or null while it fails. */
   parts: z.record(z.string(), z.number().nullable()).optional(),
   /** True if the symptoms have ended and returned. */
   isRecurring: z.boolean().optional(),

@@ -18,10 +18,10 @@ import { DefragmentResultSchema, ReclaimStatusSchema } from '../cluster/defragme
 import { DiskSchema } from '../cluster/disk';
 import { EtcdDataSchema } from '../cluster/etcd-change';
 import { JoinCheckSchema, JoinIdSchema, JoinPhaseSchema } from '../cluster/join-saga';
+import { LeaderGapSchema } from '../cluster/leader-gap';
 import { PeerLinkSchema } from '../cluster/links';
 import { MemberIdSchema, MemberNameSchema } from '../cluster/member';
 import { TimersSchema } from '../cluster/timers';
-import { LeaderGapSchema } from '../incidents/downtime';
 import { KnownMemberSchema } from './known-member';
 
 const UrlSchema = z

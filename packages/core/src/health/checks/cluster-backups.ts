@@ -4,7 +4,6 @@ import type { LifecycleProblem } from '../../cluster-backups/snapshots/bucket-li
 import { MISSING_LOCK_REASONS, type ObjectLockStatus } from '../../cluster-backups/snapshots/object-lock-status';
 import type { Retention, RetentionTier } from '../../cluster-backups/snapshots/retention';
 import type { KitProblem } from '../../cluster-restore/recovery/kit';
-import { OBJECT_STORE, toPart, toSymptom } from '../../incidents/parts';
 import { advice, step, type Wording } from '../../steps/advice';
 import { formatDuration } from '../../text/duration';
 import { formatTime } from '../../text/format';
@@ -13,6 +12,7 @@ import { defineCheck } from '../declaration';
 import { describeFirst, formatList } from '../format-list';
 import { formatTimeAgo } from '../format-time';
 import type { HealthView } from '../health-view';
+import { OBJECT_STORE, toPart, toSymptom } from '../parts';
 
 type LockFacts = Pick<ObjectLockStatus, 'missing' | 'reduced' | 'isBehind' | 'lockedUntil' | 'error'>;
 

@@ -1,13 +1,13 @@
 // The health checks about the etcd database, and the disks and files of the replicas.
 
 import { type Disk, evaluateDisk } from '../../cluster/disk';
-import { toPart, toSymptom } from '../../incidents/parts';
 import { advice, shellCommand, step } from '../../steps/advice';
 import { formatBytes, pluralize } from '../../text/format';
 import { type CheckMessages, defineCheck } from '../declaration';
 import { formatList } from '../format-list';
 import { formatCoarseDuration } from '../format-time';
 import { type HealthView, memberLabel, selfName } from '../health-view';
+import { toPart, toSymptom } from '../parts';
 
 /** The number of free inodes is mentioned only if it is below this limit. */
 const FEW_INODES = 10_000;

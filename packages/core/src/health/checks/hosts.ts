@@ -1,12 +1,12 @@
 // The health checks about hosts that do not respond, and about their hardware and operating systems.
 
 import { isUp } from '../../cluster/member';
-import { toPart, toSymptom } from '../../incidents/parts';
 import { advice, step, type Wording } from '../../steps/advice';
 import { formatTime, pluralize } from '../../text/format';
 import { defineCheck, definePublishedCheck } from '../declaration';
 import { describeFirst, formatList } from '../format-list';
 import type { HealthView, SilentHostFacts } from '../health-view';
+import { toPart, toSymptom } from '../parts';
 
 type DegradedMirror = {
   readonly host: string;

@@ -1,6 +1,5 @@
 // The health checks about jobs and schedules.
 
-import { toPart, toSymptom } from '../../incidents/parts';
 import { type BoundWork, describeBoundWork } from '../../jobs/waits-for';
 import { advice, joinAdvice, step, type Wording } from '../../steps/advice';
 import { formatBytes, pluralize } from '../../text/format';
@@ -8,6 +7,7 @@ import { defineCheck, definePublishedCheck } from '../declaration';
 import { describeFirst, formatList } from '../format-list';
 import { formatTimeAgo } from '../format-time';
 import type { HealthView } from '../health-view';
+import { toPart, toSymptom } from '../parts';
 
 type StalledJobs = {
   readonly queue: string;

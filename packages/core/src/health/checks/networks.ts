@@ -1,11 +1,11 @@
 // The health checks about overlay networks and load balancers.
 
-import { type Placement, toPart, toSymptom } from '../../incidents/parts';
 import type { NetworkFault } from '../../nodes/network-faults';
 import { advice, joinAdvice, step } from '../../steps/advice';
 import { joinWithAnd, pluralize } from '../../text/format';
 import { definePublishedCheck, type PublishedFactsOf } from '../declaration';
 import { describeFirst, formatList, shorten } from '../format-list';
+import { type Placement, toPart, toSymptom } from '../parts';
 
 /** The nodes whose probes of `node` fail. `endpoint` is the WireGuard socket of `node`. */
 type FailedPath = {

@@ -1,12 +1,11 @@
 // The health checks about storage pools and images.
 
-import { toPart, toSymptom } from '../../incidents/parts';
 import { NFS_MOUNT_OPTIONS } from '../../nodes/pool-file-system';
 import { advice, joinAdvice, step } from '../../steps/advice';
-import { LOCAL_POOL } from '../../storage/pool-types';
 import { formatBytes, pluralize } from '../../text/format';
 import { definePublishedCheck } from '../declaration';
 import { describeFirst, shorten } from '../format-list';
+import { toPart, toSymptom } from '../parts';
 
 /** One directory of a storage pool. `node` is null for a directory that several nodes share. */
 type PoolDirectory = { readonly pool: string; readonly node: string | null };
@@ -41,7 +40,8 @@ export const poolChecks = {
     example: [{ pool: 'nas', node: null, freeBytes: 2 ** 35, totalBytes: 2 ** 40, isFull: false }],
     aboutItem: ({ pool, node, isFull }) => ({
       part: toPart(isFull ? 'pool-full' : 'pool-space', pool, node),
-      needs: pool === LOCAL_POOL ? [toPart('disk-space', node)] : [],
+      // The built-in pool is in the data directory.
+      needs: pool === 'local' ? [toPart('disk-space', node)] : [],
       isDirect: true,
     }),
     describe: (directories) => ({

@@ -2,12 +2,12 @@
 
 import { isUp } from '../../cluster/member';
 import { describeNewerGenerationRemedy } from '../../cluster-restore/recovery/generation';
-import { toPart, toSymptom } from '../../incidents/parts';
 import { advice, step } from '../../steps/advice';
 import { formatTime, pluralize } from '../../text/format';
 import { defineCheck } from '../declaration';
 import { formatList } from '../format-list';
 import { type HealthView, memberLabel } from '../health-view';
+import { toPart, toSymptom } from '../parts';
 import { RESTORE_OVERDUE_MS } from '../thresholds';
 import { describeReplacement } from './hosts';
 

@@ -1,7 +1,6 @@
 // The health checks about replicas that are unavailable or are joining.
 
 import { isUp, type Maintenance } from '../../cluster/member';
-import { PASSING_MS, toPart, toSymptom } from '../../incidents/parts';
 import type { RejoinReason } from '../../join/rejoin';
 import { advice, step, type Wording } from '../../steps/advice';
 import { formatTime } from '../../text/format';
@@ -9,6 +8,7 @@ import { type CheckMessages, defineCheck } from '../declaration';
 import { formatList } from '../format-list';
 import { formatTimeAgo } from '../format-time';
 import { type HealthView, memberLabel, selfName } from '../health-view';
+import { PASSING_MS, toPart, toSymptom } from '../parts';
 import { describeReplacement } from './hosts';
 import { LOCAL_ETCD_REMEDY } from './quorum';
 

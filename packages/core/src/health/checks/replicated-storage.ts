@@ -1,10 +1,10 @@
 // The health checks about replicated storage. `storage/status.ts` derives their facts from Ceph's state.
 
-import { PASSING_MS, type Placement, toPart, toSymptom } from '../../incidents/parts';
 import { advice, joinAdvice, step, type Wording } from '../../steps/advice';
 import { formatBytes, pluralize } from '../../text/format';
 import { definePublishedCheck, type PublishedFactsOf } from '../declaration';
 import { formatList } from '../format-list';
+import { PASSING_MS, type Placement, toPart, toSymptom } from '../parts';
 import { describeReplacement } from './hosts';
 
 type DegradedData = {

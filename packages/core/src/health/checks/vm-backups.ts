@@ -1,10 +1,10 @@
 // The health checks about VM backups and their repositories.
 
-import { OBJECT_STORE, type Placement, toPart, toSymptom } from '../../incidents/parts';
 import { advice, step } from '../../steps/advice';
 import { formatTime } from '../../text/format';
 import { definePublishedCheck } from '../declaration';
 import { countVms, describeFirst, shorten, stepForVms } from '../format-list';
+import { OBJECT_STORE, type Placement, toPart, toSymptom } from '../parts';
 
 export const vmBackupChecks = {
   VM_BACKUP_REPOSITORY_CORRUPT: definePublishedCheck<{

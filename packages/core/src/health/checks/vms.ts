@@ -1,11 +1,11 @@
 // The health checks about VMs, their nodes and high availability.
 
-import { toPart, toSymptom } from '../../incidents/parts';
 import { type Advice, advice, step } from '../../steps/advice';
 import { pluralize } from '../../text/format';
 import { HA_STATE_TEXTS } from '../../text/ha-states';
 import { defineCheck, definePublishedCheck } from '../declaration';
 import { countVms, describeFirst, shorten, stepForVms } from '../format-list';
+import { toPart, toSymptom } from '../parts';
 
 /** Adds the step to a text that asks to confirm that a VM's old host is off. The VM's condition has only the text. */
 export const withConfirmOffStep = (text: string, host: string): Advice =>

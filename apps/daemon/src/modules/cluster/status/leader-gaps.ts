@@ -4,8 +4,9 @@
  */
 import { uptime } from 'node:os';
 import { join } from 'node:path';
+import type { LeaderGap } from '@quorate/core/cluster/leader-gap';
 import { votesNeeded } from '@quorate/core/cluster/quorum';
-import { type Downtime, findDowntime, type GapReport, type LeaderGap } from '@quorate/core/incidents/downtime';
+import { type Downtime, findDowntime, type GapReport } from '@quorate/core/incidents/downtime';
 import { readFileIfExists, writeFileAtomic } from '@quorate/kit/atomic-file';
 import type { Clock } from '@quorate/kit/clock';
 import * as z from 'zod';
@@ -73,7 +74,7 @@ export const createLeaderGaps = (deps: Deps, contacts: Contacts, getMembers: () 
   const report = (): LeaderGap | null => {
     const gap = findCurrentGap() ?? latest;
     const nowMs = clock.monotonic();
-    return gap && { beganAgoMs: nowMs - gap.sinceMs, endedAgoMs: nowMs - gap.untilMs, state: gap.state };
+    return gap && { startedAgoMs: nowMs - gap.sinceMs, endedAgoMs: nowMs - gap.untilMs, state: gap.state };
   };
 
   return {

@@ -8,8 +8,9 @@
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import { type Duties, NO_DUTIES } from '@quorate/core/cluster/duties';
 import { isJoinLive } from '@quorate/core/cluster/join-saga';
+import type { LeaderGap } from '@quorate/core/cluster/leader-gap';
 import { addSample, type ProgressSample } from '@quorate/core/cluster/progress';
-import type { Downtime, LeaderGap } from '@quorate/core/incidents/downtime';
+import type { Downtime } from '@quorate/core/incidents/downtime';
 import { type JoinRecord, type PeerView, PeerViewSchema } from '@quorate/core/join/join-record';
 import type { EtcdClient, EtcdStatus } from '@quorate/etcd/api';
 import type { ReplicaClient } from '@quorate/host/replica-client';

@@ -2,7 +2,7 @@
 
 import { type AlertState, type ChannelRecord, getPendingAlert } from '@quorate/core/alerts/channel';
 import { toAppError } from '@quorate/core/errors/app-error';
-import { QUORUM_KEY } from '@quorate/core/incidents/parts';
+import { QUORUM_KEY } from '@quorate/core/health/parts';
 import { chooseReporter, isResponsibleFor } from '@quorate/core/incidents/plan';
 import { type IncidentRecord, sortIncidents } from '@quorate/core/incidents/record';
 import { getRetryAfterMs } from '@quorate/kit/retry-after';

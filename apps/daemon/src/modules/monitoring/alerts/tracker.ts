@@ -3,11 +3,12 @@ import { createHash } from 'node:crypto';
 import type { ClusterStatus } from '@quorate/core/api/cluster';
 import type { EventType, QuorateEvent } from '@quorate/core/events/event';
 import { evaluatePublished } from '@quorate/core/health/evaluate';
+import type { Part } from '@quorate/core/health/parts';
 import { diagnose } from '@quorate/core/incidents/diagnose';
 import type { Downtime } from '@quorate/core/incidents/downtime';
-import { type Evidence, listFindings, toChecks } from '@quorate/core/incidents/findings';
-import type { Part } from '@quorate/core/incidents/parts';
-import { type PlanView, planSteps } from '@quorate/core/incidents/plan';
+import { planSteps } from '@quorate/core/incidents/plan';
+import type { PlanView } from '@quorate/core/incidents/plan-view';
+import { type Evidence, listProblems, toChecks } from '@quorate/core/incidents/problems';
 import {
   type IncidentRecord,
   type IncidentStep,
@@ -106,13 +107,13 @@ export const createTracker = (context: TrackerContext, journal: Journal) => {
       };
       const monotonicMs = clock.monotonic();
       const getObservedAtMs = (part: Part): number => observedAtMs.get(part) ?? monotonicMs;
-      const findings = listFindings(evidence, (part) => nowMs - (monotonicMs - getObservedAtMs(part)));
-      observedAtMs = new Map(findings.map(({ part }) => [part, getObservedAtMs(part)]));
-      const diagnoses = diagnose({ findings, incidents, topology: evidence, downtime, nowMs });
+      const problems = listProblems(evidence, (part) => nowMs - (monotonicMs - getObservedAtMs(part)));
+      observedAtMs = new Map(problems.map(({ part }) => [part, getObservedAtMs(part)]));
+      const diagnoses = diagnose({ problems, incidents, topology: evidence, downtime, nowMs });
       journal.setChecks(
         new Map(
-          diagnoses.flatMap(({ incidents: [it], findings }) =>
-            it && findings.length > 0 ? [[it.id, toChecks(findings)]] : [],
+          diagnoses.flatMap(({ incidents: [it], problems }) =>
+            it && problems.length > 0 ? [[it.id, toChecks(problems)]] : [],
           ),
         ),
       );

@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { NodeLinks } from '@quorate/agent/client/links';
 import type { PublishedFacts } from '@quorate/core/health/catalog';
-import type { IncidentFacts } from '@quorate/core/incidents/findings';
+import type { IncidentFacts } from '@quorate/core/incidents/problems';
 import type { NodeInfo } from '@quorate/core/nodes/node';
 import { pluralize } from '@quorate/core/text/format';
 import { coalesce } from '@quorate/kit/coalesce';

@@ -1,5 +1,5 @@
 /** Finds the VMs that are down or stalled, and remembers from which host a VM has failed over. */
-import type { IncidentFacts, VmOutage } from '@quorate/core/incidents/findings';
+import type { IncidentFacts, VmOutage } from '@quorate/core/incidents/problems';
 import { isWithin } from '@quorate/core/incidents/record';
 import { hasTaskTrait } from '@quorate/core/vms/task-kinds';
 import type { Clock } from '@quorate/kit/clock';

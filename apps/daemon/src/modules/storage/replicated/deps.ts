@@ -2,7 +2,7 @@
 import type { NodeLinks } from '@quorate/agent/client/links';
 import { AppError } from '@quorate/core/errors/app-error';
 import type { ReplicatedStorageFacts } from '@quorate/core/health/checks/replicated-storage';
-import type { IncidentFacts } from '@quorate/core/incidents/findings';
+import type { IncidentFacts } from '@quorate/core/incidents/problems';
 import type { CephMembership } from '@quorate/core/storage/ceph';
 import type { ServiceContext } from '../../../platform/context';
 import { createOperationStore, type OperationRecord } from '../../../platform/operations/store';

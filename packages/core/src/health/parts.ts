@@ -1,6 +1,6 @@
 /** The parts of a cluster that can fail, and what runs on what. A health check names its part with `about`. */
 
-import type { Cause, NextStep } from '../api/incidents';
+import type { Cause, NextStep } from './cause';
 
 /** A kind and its names, joined by slashes, such as `host/n1`. The name `*` stands for all parts of the kind. */
 export type Part = string;

@@ -1,12 +1,12 @@
-/** Splits the failing health checks and the outages of VMs into findings, each of which is about one part. */
+/** Splits the failing health checks and the outages of VMs into problems, each of which is about one part. */
 
-import type { Cause, NextStep } from '../api/incidents';
 import type { Member } from '../cluster/member';
 import { buildHealthCheck, HEALTH_CHECKS, type HealthCheckCode, type PublishedFacts } from '../health/catalog';
+import type { Cause, NextStep } from '../health/cause';
 import type { HealthCheck } from '../health/health-check';
 import type { NodeHealth } from '../health/health-view';
+import { describePart, hasKind, type Part, type Placement, type Topology, toPart } from '../health/parts';
 import { compareNatural } from '../text/natural-order';
-import { describePart, hasKind, type Part, type Placement, type Topology, toPart } from './parts';
 
 /** A VM that should run and does not. `host` is where it failed, even if it is already starting on another host. */
 export type VmOutage = {
@@ -36,15 +36,15 @@ export type Evidence = IncidentFacts & {
   readonly isLeader: boolean;
 };
 
-/** `item` is the finding's entry in the list of a published check. Other checks are complete. */
+/** `item` is the problem's entry in the list of a published check. Other checks are complete. */
 type Source = { readonly code: HealthCheckCode; readonly outage?: VmOutage | undefined } & (
   | { readonly check: HealthCheck }
   | { readonly item: unknown }
 );
 
-export type Finding = Source &
+export type Problem = Source &
   Required<Pick<Placement, 'part' | 'needs' | 'isDirect' | 'isEffect' | 'graceMs'>> & {
-    /** Identifies the cause that the finding is, unless another one explains it. */
+    /** Identifies the cause that the problem is, unless another one explains it. */
     readonly key: string;
     readonly cause: Cause;
     readonly hosts: readonly string[];
@@ -54,18 +54,18 @@ export type Finding = Source &
     readonly nextStep: Pick<NextStep, 'action' | 'target'> & Partial<Pick<NextStep, 'text'>>;
     /** When this replica first saw the part fail, in Unix milliseconds. */
     readonly sinceMs: number;
-    /** The earliest time at which the failure can have begun. */
-    readonly beganMs: number;
+    /** The earliest time at which the failure can have started. */
+    readonly earliestMs: number;
   };
 
 const GRACE_MS = 3_000;
 
 /**
- * Returns the findings, the best diagnosis first.
+ * Returns the problems, the best diagnosis first.
  *
  * @param getSinceMs - Returns since when this replica has seen a part fail without interruption.
  */
-export const listFindings = (evidence: Evidence, getSinceMs: (part: Part) => number): Finding[] => {
+export const listProblems = (evidence: Evidence, getSinceMs: (part: Part) => number): Problem[] => {
   const outages = new Map(listOutages(evidence).map((outage) => [toOutagePart(outage), outage]));
   const placed = evidence.checks.flatMap((check) => placeCheck(check, evidence));
   const checked = new Set(placed.map(([, { part }]) => part));
@@ -75,18 +75,18 @@ export const listFindings = (evidence: Evidence, getSinceMs: (part: Part) => num
       const outage = outages.get(placement.part);
       const needs = [...(placement.needs ?? []), ...(outage === undefined ? [] : listNeeds(outage, evidence))];
       const sinceMs = getSinceMs(placement.part);
-      const beganMs = findLastContactMs(source, evidence) ?? sinceMs - describePart(placement.part).detectionMs;
-      return { ...toFinding({ ...source, outage }, { ...placement, needs }), sinceMs, beganMs };
+      const earliestMs = findLastContactMs(source, evidence) ?? sinceMs - describePart(placement.part).detectionMs;
+      return { ...toProblem({ ...source, outage }, { ...placement, needs }), sinceMs, earliestMs };
     })
-    .sort(compareFindings);
+    .sort(compareProblems);
 };
 
 /** The order is stable, because every change of an incident's text is written. */
-export const compareFindings = (a: Finding, b: Finding): number => a.rank - b.rank || compareNatural(a.part, b.part);
+export const compareProblems = (a: Problem, b: Problem): number => a.rank - b.rank || compareNatural(a.part, b.part);
 
-/** Returns the checks of the findings. A published check lists only the items of these findings. */
-export const toChecks = (findings: readonly Finding[]): HealthCheck[] =>
-  [...Map.groupBy(findings, (it) => ('check' in it ? it.check : it.code))].map(([key, same]) =>
+/** Returns the checks of the problems. A published check lists only the items of these problems. */
+export const toChecks = (problems: readonly Problem[]): HealthCheck[] =>
+  [...Map.groupBy(problems, (it) => ('check' in it ? it.check : it.code))].map(([key, same]) =>
     typeof key === 'string'
       ? buildHealthCheck(key, same.flatMap((it) => ('item' in it ? [it.item] : [])) as never)
       : key,
@@ -125,7 +125,7 @@ const findLastContactMs = (source: Source, { members }: Evidence): number | null
   return member === undefined ? null : getLastContactMs(member);
 };
 
-const toFinding = (source: Source, placement: Placement) => {
+const toProblem = (source: Source, placement: Placement) => {
   const { part, needs = [], isDirect = false, isEffect = false, graceMs = GRACE_MS, title } = placement;
   const { rank, identity } = describePart(part);
   const subject = 'check' in source ? source.check.subject : null;
