@@ -236,7 +236,7 @@ describe('a VM task', () => {
     await changeVm('web', { name: 'api' });
     await putVm('web');
     await jobs.retry(jobId, signal);
-    await expect.poll(show, POLL_OPTIONS).toMatchObject({ phase: 'failed', error: { code: 'JOB_LEASE_LOST' } });
+    await expect.poll(show, POLL_OPTIONS).toMatchObject({ phase: 'failed', error: { code: 'TASK_INTERRUPTED' } });
     expect((await store().get('web', signal))?.value.spec.disks).toMatchObject([{ sizeBytes: 2 ** 20 }]);
   });
 });

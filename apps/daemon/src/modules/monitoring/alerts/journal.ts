@@ -30,6 +30,8 @@ export const createJournal = ({ self, stores }: JournalContext, store: AlertsSto
   let stored: StoredAlerts | null = null;
   let steps: readonly IncidentStep[] = [];
   let hasStepsWithoutLeader = false;
+  /** The stored incidents when a pending step opened another one. */
+  let openedBeside: StoredAlerts['incidents'] | undefined;
   let latestChecks = new Map<string, readonly HealthCheck[]>();
 
   const updateStored = (state: StoredAlerts): StoredAlerts => {
@@ -93,6 +95,8 @@ export const createJournal = ({ self, stores }: JournalContext, store: AlertsSto
     },
     enqueue: (newSteps: readonly IncidentStep[], hasLeader: boolean): void => {
       hasStepsWithoutLeader ||= !hasLeader && newSteps.length > 0;
+      if (newSteps.some((step) => step.kind === 'put' && step.record.revision === 1))
+        openedBeside ??= stored?.incidents;
       steps = [...steps, ...newSteps].slice(0, MAX_PENDING_STEPS);
     },
     /**
@@ -100,10 +104,14 @@ export const createJournal = ({ self, stores }: JournalContext, store: AlertsSto
      * write fails, the function throws and the remaining steps stay pending.
      */
     flush: async (downtime: Downtime | null, signal: AbortSignal): Promise<void> => {
-      if (hasStepsWithoutLeader) {
+      if (hasStepsWithoutLeader || openedBeside !== undefined) {
         const state = updateStored(await store.read({ signal: withTimeout(signal, WRITE_TIMEOUT_MS) }));
-        steps = filterStepsWithoutLeader(steps, areObsolete(downtime, state));
+        // A replica whose etcd lags behind has not seen the incident that already covers its problem.
+        const isOutdated = [...state.incidents.keys()].some((id) => openedBeside?.has(id) === false);
+        if (hasStepsWithoutLeader || isOutdated)
+          steps = filterStepsWithoutLeader(steps, hasStepsWithoutLeader && areObsolete(downtime, state));
         hasStepsWithoutLeader = false;
+        openedBeside = undefined;
       }
       for (let step = steps[0]; step !== undefined; step = steps[0]) {
         await write(step, signal);
