@@ -99,8 +99,8 @@ const updateParts = ({ problems, incidents, downtime }: Diagnosis, nowMs: number
 
 /** An incident begins with its first symptom. A host fails, and a quorum is lost, with the last contact. */
 const findStartMs = (view: PlanView, { problems, incidents, downtime }: Diagnosis, checks: readonly HealthCheck[]) => {
-  if (incidents.length > 0) return Math.min(...incidents.map(({ sinceMs }) => sinceMs));
-  if (downtime !== undefined) return downtime.sinceMs;
+  const known = [...incidents, ...(downtime ? [downtime] : [])];
+  if (known.length > 0) return Math.min(...known.map(({ sinceMs }) => sinceMs));
   const contacts = listLostMembers(view.status, checks).flatMap((member) => getLastContactMs(member) ?? []);
   const lastContactMs = contacts.length > 0 ? Math.max(...contacts) : view.nowMs;
   return problems.reduce((first, { sinceMs }) => Math.min(first, sinceMs), lastContactMs);

@@ -464,6 +464,13 @@ describe('an outage of the whole control plane', () => {
     expect(cluster.history()).toEqual(['-70 to 0: The control plane was down, because n0 was off.']);
   });
 
+  it('starts with the loss of the leader, although the replicas report that later', () => {
+    const cluster = createCluster();
+    cluster.run(20, { unreachable: ['n1', 'n2'] });
+    cluster.run(31, { downtime: { sinceMs: START_MS - 10_000, untilMs: cluster.now(), reason: 'etcd had no leader' } });
+    expect(cluster.history()).toEqual(['-10 to 20: The control plane was down, because etcd had no leader.']);
+  });
+
   it('is one incident if it comes and goes', () => {
     const cluster = createCluster();
     for (let count = 0; count < 6; count += 1) {
