@@ -12,7 +12,7 @@ import { getHostFacts } from '@quorate/agent/host-facts';
 import { ReportsSchema } from '@quorate/agent/networks/filter';
 import { createNodeMembership, joinAsNode, type NodeIdentity, readNodeIdentity } from '@quorate/agent/node-membership';
 import { startAgent } from '@quorate/agent/run-agent';
-import { ClusterStatusSchema } from '@quorate/core/api/cluster';
+import { ClusterStatusSchema, ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { ConfigSchema } from '@quorate/core/config/schema';
@@ -73,7 +73,8 @@ const invite = async (kind = 'node'): Promise<Invitation> =>
   parseInvitation(
     CreateJoinTokenOutputSchema.parse(await replica.call('mutation', 'joinTokens.create', { kind })).invitation,
   );
-const getStatusJson = async () => JSON.stringify(await replica.call('query', 'cluster.status', undefined));
+const getChecksJson = async () =>
+  JSON.stringify(ClusterStatusSchema.parse(await replica.call('query', 'cluster.status', undefined)).healthChecks);
 
 const getErrorCode = (attempt: Promise<unknown>) =>
   attempt.then(
@@ -167,7 +168,7 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     await stop();
     await waitForState('h1', 'not-ready');
     await expect(readLog('h1')).rejects.toThrow('NODE_UNREACHABLE');
-    await vi.waitFor(async () => expect(await getStatusJson()).toContain('HOST_DOWN'), POLL_OPTIONS);
+    await vi.waitFor(async () => expect(await getChecksJson()).toContain('HOST_DOWN'), POLL_OPTIONS);
     // A record that outlasts its TTL of three seconds was renewed without a write. On a busy host, a late heartbeat
     // replaces the record, and the observation starts again.
     await vi.waitFor(async () => {
@@ -177,7 +178,7 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
     }, POLL_OPTIONS);
     await runAgent(dir, joined);
     await waitForState('h1', 'ready');
-    await vi.waitFor(async () => expect(await getStatusJson()).not.toContain('HOST_DOWN'), POLL_OPTIONS);
+    await vi.waitFor(async () => expect(await getChecksJson()).not.toContain('HOST_DOWN'), POLL_OPTIONS);
     await replica.call('mutation', 'nodes.drain', { name: 'h1' });
     expect(await replica.call('query', 'nodes.get', { name: 'h1' })).toMatchObject({
       status: { state: 'maintenance' },
@@ -207,10 +208,10 @@ describe('nodes of a running replica', { timeout: 60_000 }, () => {
       const getuid = vi.spyOn(process, 'getuid').mockReturnValue(1_000);
       onTestFinished(() => getuid.mockRestore());
       const stop = await runAgent(dir, joined, { node: { ...NODE, allow_shared_user: false }, searchPath: testPath() });
-      await vi.waitFor(async () => expect(await getStatusJson()).toContain('NODE_SHARED_USER'), POLL_OPTIONS);
+      await vi.waitFor(async () => expect(await getChecksJson()).toContain('NODE_SHARED_USER'), POLL_OPTIONS);
       await stop();
       const stopAgain = await runAgent(dir, joined, { searchPath: testPath() });
-      await vi.waitFor(async () => expect(await getStatusJson()).not.toContain('NODE_SHARED_USER'), POLL_OPTIONS);
+      await vi.waitFor(async () => expect(await getChecksJson()).not.toContain('NODE_SHARED_USER'), POLL_OPTIONS);
       await stopAgain();
       await replica.call('mutation', 'nodes.delete', { name: 'unprivileged', force: true, confirm: 'unprivileged' });
     },

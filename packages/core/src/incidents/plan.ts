@@ -29,7 +29,7 @@ const SEARCH_MS = 15_000;
 const FOLLOWER_DELAY_MS = 10_000;
 /** Keeps two replicas that both consider themselves the reporter from taking an incident back and forth in a loop. */
 const TAKEOVER_MS = 5_000;
-/** A replica that has just started lacks the facts of some checks, so it does not report that their symptoms are gone. */
+/** A replica that has just started lacks the facts of some checks, so it calls no earlier incident recovered. */
 const WARM_UP_MS = { infrastructure: 10_000, other: 30_000 };
 
 /** Returns the replica that tracks the incidents: the leader, or else the first voter that responds. */
@@ -91,7 +91,8 @@ const mayRecord = (view: PlanView, diagnosis: Diagnosis, others: Others): boolea
   if (diagnosis.problems.length > 0 || diagnosis.downtime !== undefined)
     return before.by === status.servedBy.name || (others.isReporter && !isWithin(TAKEOVER_MS, before.updatedMs, nowMs));
   const warmUpMs = isAboutInfrastructure(before) ? WARM_UP_MS.infrastructure : WARM_UP_MS.other;
-  return hasLeader && isResponsibleFor(before, status) && uptimeMs >= warmUpMs;
+  const isWarm = uptimeMs >= warmUpMs || isWithin(uptimeMs, before.openedMs, nowMs);
+  return hasLeader && isResponsibleFor(before, status) && isWarm;
 };
 
 const mayOpen = (view: PlanView, diagnosis: Diagnosis, { isReporter, diagnoses }: Others): boolean => {

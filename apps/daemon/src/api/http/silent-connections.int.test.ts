@@ -43,7 +43,7 @@ describe.concurrent.for([
 ])('a client whose $transport connections die silently', { timeout: 60_000 }, ({ transport, create }) => {
   const connectTo = (url: string) => create({ endpoints: [url], credentials: getToken(), learns: false });
 
-  it('continues its worker, its wait and its watch without losing an attempt', async () => {
+  it('continues its worker, its wait and its watch without losing an attempt', async ({ expect }) => {
     using relay = await startRelay();
     const client = connectTo(relay.url);
     const direct = connectTo(api.url).api;
