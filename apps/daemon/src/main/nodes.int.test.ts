@@ -12,7 +12,7 @@ import { getHostFacts } from '@quorate/agent/host-facts';
 import { ReportsSchema } from '@quorate/agent/networks/filter';
 import { createNodeMembership, joinAsNode, type NodeIdentity, readNodeIdentity } from '@quorate/agent/node-membership';
 import { startAgent } from '@quorate/agent/run-agent';
-import { ClusterStatusSchema, ClusterStatusSchema } from '@quorate/core/api/cluster';
+import { ClusterStatusSchema } from '@quorate/core/api/cluster';
 import { ListEventsOutputSchema } from '@quorate/core/api/events';
 import { CreateJoinTokenOutputSchema } from '@quorate/core/api/join-tokens';
 import { ConfigSchema } from '@quorate/core/config/schema';
