@@ -52,7 +52,7 @@ describe.runIf(process.platform === 'linux').concurrent('the freeze monitor', WA
     await vi.waitFor(() => expect(existsSync(note)).toBe(true), WAIT);
   });
 
-  it('lets a responsive service run, and exit by itself', async () => {
+  it('lets a responsive service run, and exit normally', async () => {
     const service = startService('setTimeout(() => {}, 10_000)', { [RESTART_NOTE_VARIABLE]: join(dir, 'none') });
     expect(await once(service, 'exit')).toEqual([0, null]);
   });

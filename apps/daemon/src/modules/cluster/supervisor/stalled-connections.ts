@@ -49,7 +49,7 @@ export type PeerProbe = {
 
 /** A retransmission that is further away shows an outage of at least three seconds. */
 const STALLED_MS = 2_000;
-/** A stalled connection first gets this long to recover by itself, which covers outages of up to six seconds. */
+/** A stalled connection first gets this long to recover without help, which covers outages of up to six seconds. */
 const SELF_RECOVERY_MS = 3_500;
 const INTERVAL_MS = { leaderless: 1_000, busy: 2_000, idle: 5_000 } as const;
 const STREAMS_PER_PEER = 2;
